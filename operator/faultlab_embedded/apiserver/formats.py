@@ -171,7 +171,7 @@ def json_error(error: Exception) -> str:
 class _Loader(yaml.SafeLoader):
     """Reads no aliases: a few lines of them can stand for gigabytes, and clients expand their own."""
 
-    def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+    def compose_node(self, parent: yaml.Node | None, index: yaml.Node | int | None) -> yaml.Node:
         if self.check_event(yaml.AliasEvent):
             raise yaml.YAMLError("aliases (*name) are not read here: write the content out")
         return super().compose_node(parent, index)
