@@ -1,0 +1,93 @@
+"""A run's `history.ndjson` and `events.ndjson`, read without any of the lab's code."""
+
+import json
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+Json = dict[str, Any]
+
+
+@dataclass
+class Call:
+    """An invocation and its completion, as the history has them."""
+
+    invoke: Json
+    completion: Json | None = None
+
+    @property
+    def start(self) -> int:
+        """The earliest moment at which it can have been invoked."""
+        return int(self.invoke["time"] - self.invoke.get("uncertaintyNs", 0))
+
+    @property
+    def end(self) -> int:
+        """When the client had an answer or gave up; `start` if the history ends before that."""
+        return self.completion["time"] if self.completion else self.start
+
+    @property
+    def outcome(self) -> str:
+        return self.completion["type"] if self.completion else "info"
+
+    @property
+    def is_write(self) -> bool:
+        return self.invoke["f"] not in ("read", "get")
+
+    @property
+    def member(self) -> str | None:
+        """Who was asked last."""
+        return (self.completion or {}).get("member") or self.invoke.get("member")
+
+
+class Run:
+    """The two files. All times are nanoseconds on the history's clock."""
+
+    def __init__(self, directory: Path) -> None:
+        self.history = _lines(directory / "history.ndjson")
+        events = [event for event in _lines(directory / "events.ndjson") if "timeNs" in event]
+        done = [e["timeNs"] for e in events if (e["type"], e.get("subject")) == ("PhaseChanged", "Done")]
+        self.events = sorted(
+            (event for event in events if not done or event["timeNs"] <= done[0]), key=lambda e: e["timeNs"]
+        )
+
+    def of_type(self, *types: str) -> list[Json]:
+        return [event for event in self.events if event["type"] in types]
+
+    @cached_property
+    def calls(self) -> list[Call]:
+        """In the order of their invocations."""
+        calls, waiting = [], {}
+        for line in self.history:
+            if line["process"] == "nemesis":
+                continue
+            if line["type"] == "invoke":
+                waiting[line["process"]] = Call(line)
+                calls.append(waiting[line["process"]])
+            elif line["process"] in waiting:
+                waiting.pop(line["process"]).completion = line
+        return sorted(calls, key=lambda call: call.start)
+
+    @cached_property
+    def end(self) -> int:
+        return max(call.end for call in self.calls)
+
+    @cached_property
+    def faults(self) -> list["Fault"]:
+        healed = {event["subject"]: event["timeNs"] for event in self.of_type("Healed")}
+        return [
+            Fault(event["timeNs"], healed.get(event["subject"], self.end), event)
+            for event in self.of_type("Injected")
+        ]
+
+
+@dataclass
+class Fault:
+    start: int
+    end: int
+    event: Json
+    """Its `Injected` event."""
+
+
+def _lines(path: Path) -> list[Json]:
+    return [json.loads(line) for line in path.read_text().splitlines() if line.strip()]

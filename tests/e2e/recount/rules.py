@@ -1,0 +1,71 @@
+"""Rules that recount the numbers of a clause, and how they are applied to a sentence."""
+
+import re
+from collections.abc import Callable, Iterable
+
+from .files import Run
+
+Recount = Callable[[Run, re.Match[str]], Iterable[tuple[object, ...]]]
+
+PLACEHOLDERS = {
+    "<time>": r"(-?\d[\d,.]* m?s)\b",
+    "<n>": r"(?<![\w.,-])(\d(?:[\d,.]*\d)?)",
+    "<name>": r"([\w-]+-\d+)",
+    "<names>": r"([\w-]+-\d+(?:(?:, | and )[\w-]+-\d+)*)",
+}
+NAME_OR_NUMBER = re.compile(r"[A-Za-z][\w-]*|(\d+)")
+"""Digits within a name (`demo-3`, `p99`) are no number."""
+
+_RULES: list[tuple[re.Pattern[str], Recount]] = []
+
+
+def rule(pattern: str) -> Callable[[Recount], Recount]:
+    """Registers a function that yields every true way to fill in the pattern's groups, a tuple for each.
+
+    The pattern is a regular expression with PLACEHOLDERS, and is searched for in every sentence.
+    """
+    for placeholder, group in PLACEHOLDERS.items():
+        pattern = pattern.replace(placeholder, group)
+
+    def register(recount: Recount) -> Recount:
+        _RULES.append((re.compile(pattern), recount))
+        return recount
+
+    return register
+
+
+def problems(run: Run, sentence: str) -> list[str]:
+    """The clauses that the files contradict, and the numbers that no rule recounts."""
+    found, covered = [], set[int]()
+    for pattern, recount in _RULES:
+        for match in pattern.finditer(sentence):
+            true = [tuple(map(_text, values)) for values in recount(run, match)]
+            if match.groups() not in true:
+                found.append(f"{sentence!r} says {match.groups()}, but the files give {true[:10]}")
+            for group in range(1, pattern.groups + 1):
+                covered.update(range(*match.span(group)))
+    left = [each[1] for each in NAME_OR_NUMBER.finditer(sentence) if each[1] and each.start() not in covered]
+    if left:
+        found.append(f"{sentence!r}: no rule recounts {left}")
+    return found
+
+
+def _text(value: object) -> str | None:
+    if value is None:
+        return None
+    return f"{value:,}" if isinstance(value, int) else str(value)
+
+
+def moment(time_ns: int) -> str:
+    """`10.4 s`."""
+    return f"{time_ns / 10**9:.1f} s"
+
+
+def length(length_ns: int) -> str:
+    """`640 ms`, `1.3 s`."""
+    return moment(length_ns) if length_ns >= 10**9 else f"{length_ns / 10**6:.0f} ms"
+
+
+def listed(names: str) -> list[str]:
+    """The names in `a, b and c`."""
+    return re.split(", | and ", names)
