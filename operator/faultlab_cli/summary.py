@@ -46,7 +46,7 @@ def print_verdict(console: Console, verdict: VerdictDocument, out: Path, page: s
         if check.operations:
             line.append(f"  ({check.operations:,} looked at, {check.time_ms:.0f} ms)", style="dim")
         console.print(line)
-    console.print(f"\n  report   [bold]{out / 'report.html'}[/]", soft_wrap=True)
+    console.print(Text.assemble("\n  report   ", (str(out / "report.html"), "bold")), soft_wrap=True)
     console.print(f"  files    {out}", soft_wrap=True)
     if page:
         console.print(f"  page     {page}", soft_wrap=True)

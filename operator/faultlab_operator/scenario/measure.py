@@ -146,7 +146,7 @@ def silences(operations: Sequence[Operation]) -> list[Window]:
         return []
     succeeded = sorted(_completed(op) for op in writes if op.outcome == "ok")
     first, last = writes[0].start, max(op.start for op in writes)
-    marks = [min(first, *succeeded[:1]), *succeeded, max(last, *succeeded[-1:])]
+    marks = [min([first, *succeeded[:1]]), *succeeded, max([last, *succeeded[-1:]])]
     return [Window(start, end) for start, end in pairwise(marks)]
 
 

@@ -72,7 +72,7 @@ class SystemRun(NamedTuple):
     expect: Sequence[Mapping[str, str]]
     """As in the scenario's spec."""
     faults: Sequence[tuple[int, int]]
-    """From when to when each stood, in nanoseconds on the history's clock."""
+    """From the earliest moment at which each can have acted until its heal, on the history's clock (ns)."""
     events: Sequence[RunEvent]
     """Of its members."""
     operations: Sequence[Operation]
@@ -91,16 +91,28 @@ class MembersMeasure(NamedTuple):
     """Whether it takes a scenario's load to tell it."""
 
 
+class Sentence(NamedTuple):
+    """A sentence of a run's story, with the moment by which it is sorted."""
+
+    time_ns: int
+    """On the history's clock."""
+    text: str
+
+
 class Account(NamedTuple):
     """What a system has to say of a run for people, beside what can be told of any."""
 
     parts: tuple[PartRecord, ...] = ()
     story: tuple[str, ...] = ()
-    """Sentences for somebody who does not know the system."""
+    """Sentences for somebody who does not know the system. They have no time, and follow all that have."""
     heat_maps: tuple[HeatMap, ...] = ()
     """How much of something there was where and when: for the report, and to compare with other runs."""
     tables: tuple[TableRecord, ...] = ()
     """Numbers of the system's own, for terminal and report."""
+    timed: tuple[Sentence, ...] = ()
+    """Merged by time with the sentences about faults and leaders."""
+    headline: tuple[str, ...] = ()
+    """What matters most, in one or two sentences. A single one follows the sentence about the first fault."""
 
 
 class System(NamedTuple, Generic[ResourceT]):

@@ -129,6 +129,22 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     message: str = ""
     does: str = ""
     """What was chosen, as in "cuts demo-0 | demo-1,demo-2 (isolate)"."""
+    began_at: str | None = None
+    """The earliest moment at which it can have acted on anybody; `injected_at` is when all agents had
+    confirmed it. None in simulations and in runs of earlier releases."""
+    onsets: dict[str, str] = {}
+    """The same for each member. A `beforeWrite` target that never came to a write is absent."""
+    when: str = ""
+    """`beforeWrite` if the fault waited until its target was about to write."""
+    action: str = ""
+    """Of a ProcessFault: `pause` or `kill`."""
+    restarts: dict[str, int] = {}
+    """By pod: container restarts during the fault, other than those that the fault asked for."""
+
+    @property
+    def onset(self) -> str | None:
+        """When the fault began, so that no effect precedes it; None if it was never injected."""
+        return self.injected_at and (self.began_at or self.injected_at)
 
 
 class CheckRecord(msgspec.Struct, frozen=True, rename="camel"):
@@ -243,6 +259,8 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
     """What the run's systems have to show."""
     tables: tuple[TableRecord, ...] = ()
     """The same in numbers."""
+    headline: tuple[str, ...] = ()
+    """The two sentences to read first: what was done, and what came of it. Empty in earlier releases."""
 
 
 class Headline(msgspec.Struct, frozen=True, rename="camel"):
