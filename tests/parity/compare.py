@@ -35,6 +35,8 @@ _AGE = re.compile(r"(\d+[smhdy]){1,2}")
 _VOLUME = re.compile(r"kube-api-access-\w{5}")
 _PATCHED = re.compile(r'((?:is invalid: patch: |^)Invalid value: ")\{.*\}(": )', re.DOTALL)
 """In an error about a patch: the whole object that it makes, with versions and times."""
+_SCHEME = re.compile(r'(?<=in scheme )"[^"]*\.go:\d+"')
+"""A source path of the API server, which depends on how it was built."""
 _SUFFIX = re.compile(r"-[bcdfghjklmnpqrstvwxz2456789]{5}$")
 
 
@@ -109,6 +111,7 @@ def text(value: str, names: Mapping[str, str]) -> str:
     value = _VERSIONS.sub(lambda found: found.group(1) + "<version>", value)
     value = _VOLUME.sub("kube-api-access-<generated>", value)
     value = _PATCHED.sub(r"\1<the patched object>\2", value)
+    value = _SCHEME.sub("<source path>", value)
     value = _PEM.sub("<certificate>", value)
     return _TIME.sub(_recent, value)
 

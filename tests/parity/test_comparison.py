@@ -86,3 +86,12 @@ def test_a_saved_value_keeps_its_type_where_it_stands_alone() -> None:
 )
 def test_a_step_waits_for_everything_that_it_names(until: Any, holds_so: bool) -> None:
     assert holds(until, 200, {"items": [{"name": "a"}, {"name": "b"}]}) is holds_so
+
+
+def test_a_message_is_compared_without_the_servers_source_path() -> None:
+    def message(kind: str, path: str) -> Any:
+        return normalised(f'no kind "{kind}" is registered for version "v1" in scheme "{path}"', {})
+
+    ours = message("Map", "pkg/runtime/scheme.go:110")
+    assert ours == message("Map", "k8s.io/apimachinery/pkg/runtime/scheme.go:111")
+    assert ours != message("Pod", "pkg/runtime/scheme.go:110")
