@@ -2,9 +2,10 @@
 
     Pending -> Deploy -> Healthy -> WarmUp -> Fault -> Heal -> Settle -> FinalRead -> Check -> Done
 
-Each phase has a timeout. Whatever goes wrong before Heal leads to Heal, with a reason that makes the run
-Inconclusive: nothing ends while a fault may stand. After a failure Settle is skipped, and what history
-there is still gets judged, since a violation is proof also in a run that went wrong elsewhere.
+Start-up, faults and settling share the scenario's `timeout`. Healing, the final read and the checks have
+limits of their own, because they must still happen after it. Whatever goes wrong before Heal leads to Heal,
+with a reason that makes the run Inconclusive: no run ends while a fault may be active. After a failure Settle
+is skipped, and the history so far is still judged, since a violation is proof even in a run that went wrong.
 
 `plan` is called again and again, with time passing in between, until the phase is Done. It asks for an
 action again until it is observed to be done.
@@ -17,7 +18,7 @@ from datetime import datetime, timedelta
 from faultlab.contract.run import Phase, PhaseRecord, Verdict
 from faultlab_operator.api import ScenarioSpec
 from faultlab_operator.scenario.changing import Changed, changes_of
-from faultlab_operator.scenario.managing import rate_to_go_down_to, seems_behind
+from faultlab_operator.scenario.managing import lacks_baseline, rate_to_go_down_to, seems_behind
 from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.scenario.times import format_time, parse_time
 from faultlab_operator.scenario.world import (
@@ -38,8 +39,6 @@ from faultlab_operator.scenario.world import (
     TryOut,
 )
 
-DEPLOY_TIMEOUT_S = 45.0
-LOAD_START_TIMEOUT_S = 30.0
 WARM_UP_PATIENCE_S = 15.0
 """How much longer a warm-up may last until the load reaches its minimum."""
 FAULT_SLACK_S = 15.0
@@ -177,12 +176,29 @@ class _Look:
 
 def _must_break_off(spec: ScenarioSpec, progress: Progress, seen: Observation, now: datetime) -> str:
     """Why the run cannot go on to further faults; empty when it can."""
-    started = parse_time(progress.phases[0].started_at) if progress.phases else now
-    if now - started > timedelta(milliseconds=spec.timeout.ms):
-        return f"the run took longer than its timeout of {spec.timeout}"
+    if _timed_out(spec, progress, now):
+        return _timeout_reason(spec, progress.phase, seen)
     if seen.load.failed:
         return f"the load failed: {seen.load.failed}"
     return ""
+
+
+def _timed_out(spec: ScenarioSpec, progress: Progress, now: datetime) -> bool:
+    started = parse_time(progress.phases[0].started_at) if progress.phases else now
+    return now - started > timedelta(milliseconds=spec.timeout.ms)
+
+
+def _timeout_reason(spec: ScenarioSpec, phase: Phase, seen: Observation) -> str:
+    """Names what the run was waiting for."""
+    within = f"within the timeout of {spec.timeout}"
+    missing = [key.name for key, each in seen.systems.items() if not each.exists]
+    if phase == "Deploy" and missing:
+        return f"{', '.join(missing)} could not be created {within}"
+    if phase == "Healthy" and waits_for(seen):
+        return f"not healthy {within}: {waits_for(seen)}"
+    if phase == "WarmUp" and (seen.load.status is None or seen.load.status.phase == "starting"):
+        return f"the load did not start {within}"
+    return f"the run took longer than its timeout of {spec.timeout}"
 
 
 def _pending(look: _Look) -> Step:
@@ -204,9 +220,6 @@ def _deploy(look: _Look) -> Step:
     foreign = [each.foreign for each in look.seen.systems.values() if each.foreign]
     if foreign:
         return look.break_off(foreign[0])
-    if look.seconds_in("Deploy") > DEPLOY_TIMEOUT_S:
-        names = ", ".join(key.name for key in missing)
-        return look.break_off(f"{names} could not be created within {DEPLOY_TIMEOUT_S:.0f} s")
     return look.wait(*(ApplySystem(key) for key in missing))
 
 
@@ -214,9 +227,6 @@ def _healthy(look: _Look) -> Step:
     unready = {key: each for key, each in look.seen.systems.items() if not each.ready}
     if not unready:
         return look.on_to("WarmUp")
-    patience_s = max(each.patience_s for each in unready.values())
-    if look.seconds_in("Healthy") > patience_s:
-        return look.break_off(f"not healthy within {patience_s:.0f} s: {waits_for(look.seen)}")
     gone = [key for key, each in unready.items() if not each.exists and not each.guest]
     return look.wait(*(ApplySystem(key) for key in gone))
 
@@ -234,8 +244,6 @@ def _warm_up(look: _Look) -> Step:
         return look.break_off("the load was stopped before anything was broken")
     running = seen.load.status is not None and seen.load.status.phase == "running"
     if not running:
-        if look.seconds_in("WarmUp") > LOAD_START_TIMEOUT_S:
-            return look.break_off(f"the load did not start within {LOAD_START_TIMEOUT_S:.0f} s")
         return look.wait(*(() if seen.load.exists else (ApplyLoad(),)))
     assert seen.load.status is not None
     status = seen.load.status
@@ -243,7 +251,8 @@ def _warm_up(look: _Look) -> Step:
     warmed_ms = 0.0 if since_ns is None else (status.monotonic_ns - since_ns) / 1e6
     # The status is some hundred milliseconds old; waiting that much longer does no harm.
     left_s = (spec.warm_up.duration.ms - warmed_ms) / 1000
-    patient = look.seconds_in("WarmUp") < spec.warm_up.duration.seconds + WARM_UP_PATIENCE_S
+    # Counted from the first answer: a slow start must not use up the time for finding a rate.
+    patient = -left_s < WARM_UP_PATIENCE_S
     too_slow = status.window.ok < spec.warm_up.minimum_operations_per_second or seems_behind(status)
     lower = rate_to_go_down_to(spec, status)
     if lower is not None and patient:
@@ -269,6 +278,8 @@ def _fault(look: _Look) -> Step:
     if _load_is_over(look.seen):
         return look.on_to("Heal")
     elapsed = look.seconds_in("Fault")
+    if (calibrating := _recalibrate(look, elapsed)) is not None:
+        return calibrating
     actions: list[Action] = []
     waits = [LOOK_S]
     all_over = True
@@ -289,11 +300,27 @@ def _fault(look: _Look) -> Step:
     changes, unchanged = _changes(look, elapsed, waits)
     if all_over and not unchanged:
         return look.on_to("Heal")
-    slack_s = CHANGE_PATIENCE_S if look.spec.changes else FAULT_SLACK_S
+    slack_s = CHANGE_PATIENCE_S if look.spec.changes else WARM_UP_PATIENCE_S + FAULT_SLACK_S
     if elapsed > timeline_ms(look.spec) / 1000 + slack_s:
         return look.break_off(unchanged if all_over else "the timeline did not end in time")
     actions += changes
     return look.wait(*actions, look_after_s=min(waits))
+
+
+def _recalibrate(look: _Look, elapsed_s: float) -> Step | None:
+    """Lowers the load and delays the first fault if the machine has fallen behind since the warm-up.
+
+    The seconds before that fault are the run's baseline. A shape and changes keep their own schedule, so a
+    scenario with either is not delayed.
+    """
+    spec, status = look.spec, look.seen.load.status
+    if status is None or look.seen.faults or not spec.timeline or spec.changes or _has_plan(spec):
+        return None
+    first_s = min(entry.at.seconds for entry in spec.timeline)
+    if elapsed_s > first_s + WARM_UP_PATIENCE_S or not lacks_baseline(status):
+        return None
+    lower = rate_to_go_down_to(spec, status)
+    return look.wait() if lower is None else look.wait(OfferAtMost(lower))
 
 
 def _kept_apart(look: _Look, at_s: float) -> float:
@@ -328,7 +355,7 @@ def _changes(look: _Look, elapsed_s: float, waits: list[float]) -> tuple[list[Ac
             else:
                 waits.append(due_in)
         elif changes and not system.ready:
-            unchanged = f"{key.name} has not become what it was to be: {system.message or 'no status yet'}"
+            unchanged = f"{key.name} did not complete its change: {system.message or 'no status yet'}"
     return actions, unchanged
 
 
@@ -353,6 +380,8 @@ def _settle(look: _Look) -> Step:
     left = 0.0 if _load_is_over(look.seen) else look.spec.settle.seconds - look.seconds_in("Settle")
     if look.seen.load.failed:
         return look.on_to("FinalRead", f"the load failed: {look.seen.load.failed}")
+    if left > 0 and _timed_out(look.spec, look.progress, look.now):
+        return look.on_to("FinalRead", _timeout_reason(look.spec, "Settle", look.seen))
     return look.wait(look_after_s=min(left, LOOK_S)) if left > 0 else look.on_to("FinalRead")
 
 
@@ -367,7 +396,7 @@ def _final_read(look: _Look) -> Step:
         return look.on_to("Check", *late, seen.history_refused)
     patience_s = LAST_COLLECT_S + (0.0 if seen.load.failed else limit_s)
     if elapsed_s > patience_s:
-        return look.on_to("Check", *late, "the load's history could not be had")
+        return look.on_to("Check", *late, "the load's history could not be fetched")
     phase = seen.load.status.phase if seen.load.status is not None else None
     if phase == "finished" or seen.load.failed or late:
         return look.wait(CollectHistory())
@@ -378,7 +407,7 @@ def _final_read(look: _Look) -> Step:
 def _unread(seen: Observation) -> tuple[str, ...]:
     """A write that was acknowledged and lost might have been among what nobody read again."""
     unread = seen.load.status.unread if seen.load.status is not None else 0
-    return (f"the final read did not come to {unread} of the keys",) if unread else ()
+    return (f"the final read did not reach {unread} of the keys",) if unread else ()
 
 
 def _check(look: _Look) -> Step:

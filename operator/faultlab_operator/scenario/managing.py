@@ -43,6 +43,16 @@ def seems_behind(status: LoadStatus) -> bool:
     return offered is not None and _is_behind(offered, window.operations_per_second, window.p50_ms, status)
 
 
+def lacks_baseline(status: LoadStatus) -> bool:
+    """Whether answers are late because of the machine, or a lowered rate has not been measured yet."""
+    pace = status.pace
+    if status.offered_per_second is None or status.busy:
+        return False
+    if pace is None or pace.seconds < MEASURED_S:
+        return status.told is not None and status.told.at_most is not None
+    return max(pace.p50_ms or 0.0, status.window.p50_ms or 0.0) > LATE_MS
+
+
 def rate_to_go_down_to(spec: ScenarioSpec, status: LoadStatus) -> float | None:
     """Operations a second that the machine should manage; None while it does, or cannot be said not to."""
     offered, pace = status.offered_per_second, status.pace
@@ -54,10 +64,14 @@ def rate_to_go_down_to(spec: ScenarioSpec, status: LoadStatus) -> float | None:
         or done > CATCHING_UP * offered
     ):
         return None
-    # A rate that something rests on is tried before a lower one, and held as long as the machine reaches it.
-    least = (ceil(spec.warm_up.minimum_operations_per_second), ceil(_rate_with_enough_writes(spec)))
-    reached = [rate for rate in least if rate < offered or (rate == offered and done >= REACHED * rate)]
-    held = max(reached, default=0)
+    # Two rates are tried before any lower one. Below the scenario's minimum the run does not count. Below
+    # the other only the failover's exact figure is lost, which is not worth a queue that keeps growing.
+    minimum, dense = ceil(spec.warm_up.minimum_operations_per_second), ceil(_rate_with_enough_writes(spec))
+    floors = (
+        (minimum, done >= REACHED * minimum),
+        (dense, done >= dense and (pace.p50_ms or 0.0) < TOO_LATE_MS),
+    )
+    held = max((rate for rate, kept in floors if rate < offered or (rate == offered and kept)), default=0)
     rate = round(max(HEADROOM * done, LARGEST_STEP * offered, held, 1.0))
     return float(rate) if rate < offered else None
 
@@ -111,7 +125,7 @@ def what_was_managed(
     # Where a system refuses what it has no capacity for, others wait for it, on any machine.
     if late_ms is not None and late_ms > LATE_MS and share_served(operations) is None:
         said.append(
-            f"Half of the answers took longer than {late_ms:.0f} ms, also while nothing was cut off: "
+            f"Half of the answers took longer than {late_ms:.0f} ms, even while nothing was cut off: "
             + (
                 "this machine was slow."
                 if wanted

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Final, NamedTuple
+from typing import Any, NamedTuple
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord
@@ -14,9 +14,6 @@ from faultlab_operator.scenario.manifests import fault_name, guests, load_name, 
 from faultlab_operator.scenario.ownership import foreign_message, is_busy, whose
 from faultlab_operator.scenario.plain import not_rolled_out, why_not_ready
 from faultlab_operator.scenario.world import FaultSeen, LoadSeen, SystemSeen
-
-FETCHING_S: Final = 150.0
-"""How long pods of any image may take as long as nothing is wrong: a node may have to fetch it first."""
 
 
 class Plain(NamedTuple):
@@ -154,7 +151,6 @@ def _plain(scenario: Scenario, found: Plain, cache: Cache) -> SystemSeen:
         ready=not missing,
         message="; ".join(said for said in (missing, why) if said) if missing else "",
         complaint=why if missing else "",
-        patience_s=seen.patience_s if why else FETCHING_S,
     )
 
 

@@ -20,8 +20,6 @@ class SystemSeen:
     ready: bool = False
     complaint: str = ""
     """What keeps it from getting ready and may not pass by itself."""
-    patience_s: float = 60.0
-    """How long after it was created it may take to get ready."""
     guest: bool = False
     """The scenario uses it as it found it: it is neither created nor removed."""
     foreign: str = ""

@@ -223,12 +223,12 @@ def judge_fails(world: SimulatedWorld) -> None:
 @pytest.mark.parametrize(
     ("bend", "reason"),
     [
-        (never_ready, "not healthy within 60 s: demo: 2 of 5 members are ready"),
+        (never_ready, "not healthy within the timeout of 3m: demo: 2 of 5 members are ready"),
         (load_dies, "the load failed: its pod ended"),
         (fault_refused, "run-fault-1 was refused: no"),
         (never_heals, "the heal of run-fault-1 was not verified in time"),
         (never_finishes, "the final read took longer than 45 s"),
-        (history_cannot_be_had, "the load's history could not be had"),
+        (history_cannot_be_had, "the load's history could not be fetched"),
         (judge_fails, "the judge ended with code 2"),
     ],
 )
@@ -316,7 +316,7 @@ def test_keys_that_the_final_read_did_not_come_to_are_a_reason() -> None:
             world.seen = replace(world.seen, load=unread)
 
     world = SimulatedWorld(bend=slow_to_read).run()
-    assert world.progress.reasons == ("the final read did not come to 17 of the keys",)
+    assert world.progress.reasons == ("the final read did not reach 17 of the keys",)
     assert world.phases() == WAYS
 
 
@@ -453,4 +453,43 @@ def test_a_run_changes_its_systems_in_order_and_waits_until_each_is_what_it_shal
 
 def test_a_system_that_does_not_become_what_it_shall_be_ends_the_run_inconclusively() -> None:
     world = SimulatedWorld(spec(timeline=[], changes=[{"at": "1s", "spec": {"replicas": 5}}])).run()
-    assert any("demo has not become what it was to be" in reason for reason in world.progress.reasons)
+    assert any("demo did not complete its change" in reason for reason in world.progress.reasons)
+
+
+def test_a_slow_start_may_take_as_long_as_the_timeout_allows() -> None:
+    def volume_binds_late(world: SimulatedWorld) -> None:
+        ready = world.now > EPOCH + timedelta(seconds=120)
+        world.seen = replace(world.seen, systems={DEMO: SystemSeen(exists=True, ready=ready)})
+
+    world = SimulatedWorld(bend=volume_binds_late).run()
+    assert (world.phases(), world.progress.reasons) == (WAYS, ())
+
+
+def test_the_timeout_ends_the_settling() -> None:
+    world = SimulatedWorld(spec(settle="40s", timeout="25s")).run()
+    assert world.progress.reasons == ("the run took longer than its timeout of 25s",)
+    assert world.now < EPOCH + timedelta(seconds=27)
+
+
+@pytest.mark.parametrize(("recovers", "waited_s"), [(True, 3), (False, 2 + WARM_UP_PATIENCE_S)])
+def test_the_first_fault_waits_for_a_machine_that_fell_behind_after_the_warm_up(recovers, waited_s) -> None:
+    def falls_behind(world: SimulatedWorld) -> None:
+        if world.progress.phase != "Fault":
+            return
+        lowered = recovers and bool(world.actions(OfferAtMost))
+        since_s = (world.now - world.progress.started_at("Fault")).total_seconds()
+        p50_ms = 3.0 if lowered else 900.0
+        status = msgspec.structs.replace(
+            world.seen.load.status,
+            window=LoadWindow(440, 220, 440, 0, 0, p50_ms, p50_ms),
+            offered_per_second=440 if lowered else 600,
+            told=LoadOffer(at_most=440 if lowered else None),
+            pace=LoadPace(since_s - 1 if lowered else 3.0, 440, p50_ms),
+        )
+        world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+
+    world = SimulatedWorld(bend=falls_behind).run()
+    assert world.actions(OfferAtMost)[0] == OfferAtMost(440)
+    waited = world.fault_at["run-fault-1"] - world.progress.started_at("Fault")
+    assert waited.total_seconds() == pytest.approx(waited_s, abs=0.3)
+    assert world.progress.reasons == ()
