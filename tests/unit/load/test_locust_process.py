@@ -14,6 +14,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 from fake_member import FakeMember, serving, store
 
@@ -285,3 +286,20 @@ def test_a_bad_configuration_is_refused_with_a_hint(
     ended = subprocess.run([*LOAD, "--config", str(config)], capture_output=True, timeout=20, check=False)
     assert ended.returncode == 2
     assert hint in ended.stderr.decode()
+
+
+def test_a_killed_worker_fails_the_load_and_the_history_is_still_served(
+    tmp_path: Path, unused_tcp_port: int
+) -> None:
+    arrival = {"mode": "constantRate", "operationsPerSecond": 100}
+    with (
+        serving(store()) as member,
+        _running(_config(tmp_path, [member], workers=2, arrival=arrival), unused_tcp_port) as base,
+    ):
+        _wait_for(base, "running", at_least=20)
+        workers = psutil.Process(int((tmp_path / "pid").read_text())).children()
+        part = next(Path(file.path) for file in workers[0].open_files() if file.path.endswith(".ndjson"))
+        workers[0].kill()
+        assert f"(process {workers[0].pid}) died" in _wait_for(base, "failed")["message"]
+        part.write_bytes(part.read_bytes() + b'{"process":1,"ty')
+        assert len([json.loads(line) for line in _get(f"{base}/faultlab/history").splitlines()]) >= 40

@@ -215,6 +215,9 @@ class LoadPace(msgspec.Struct, frozen=True, rename="camel"):
     """Of these, what failed or of which nobody knows. A cas that lost its race is no error."""
 
 
+PROCESSES_PER_WORKER: Final = 10_000_000
+"""In a history, the clients of worker N have the process numbers from N times this on."""
+
 LATENCY_BOUNDS_S: Final = (
     0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
 )  # fmt: skip

@@ -9,7 +9,7 @@ import logging
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
-from itertools import islice
+from itertools import islice, takewhile
 from pathlib import Path
 from typing import Any
 
@@ -35,11 +35,11 @@ from faultlab.contract.load import (
     LoadStatus,
 )
 from faultlab.contract.load_timeline import ErrorCount
-from faultlab.history.events import Event, encode_event, read_events
+from faultlab.history.events import Event, encode_event
 from faultlab.load import errors
 from faultlab.load.main import problem_of
 from faultlab.load.recorder import merge_paces, merge_windows
-from faultlab.load.reports import WorkerReport, report_of
+from faultlab.load.reports import WorkerReport, failed_if_dead, report_of
 from faultlab.load.steering import Steering
 from faultlab.load.ticks import AllTicks, Tick, Ticker
 from faultlab.load.witness import Witness
@@ -264,7 +264,7 @@ class Coordinator:
         if len(parts) == 1 and not self._witness.changes:
             yield from _chunks(parts[0])
             return
-        streams: list[Iterable[Event]] = [read_events(part) for part in parts if part.exists()]
+        streams: list[Iterable[Event]] = [_whole_events(part) for part in parts if part.exists()]
         events = heapq.merge(*streams, self._witness.events(), key=lambda event: event.time)
         while lines := b"".join(encode_event(event) + b"\n" for event in islice(events, LINES_AT_ONCE)):
             yield lines
@@ -300,6 +300,8 @@ class Coordinator:
                 self._witness.awake(due_ns)
             elif phase == "failed":
                 log.error("the load ends: %s", self.status().message)
+                if self.environment and isinstance(self.environment.runner, MasterRunner):
+                    self.environment.runner.send_message("faultlab-drain")
                 self._end_without_page()
                 return
 
@@ -348,11 +350,11 @@ class Coordinator:
             self.environment.runner.send_message("faultlab-follow", {"rate": self.rate})
 
     def _phases(self) -> list[str]:
-        return [self.worker.phase] if self.worker else [report.phase for report in self._reports.values()]
+        return [self.worker.phase] if self.worker else [report.phase for report in self.reports()]
 
     def reports(self) -> list[WorkerReport]:
         """Of all workers, as far as they have told of themselves."""
-        return [report_of(self.worker)] if self.worker else list(self._reports.values())
+        return [report_of(self.worker)] if self.worker else list(map(failed_if_dead, self._reports.values()))
 
     def _report_forever(self, runner: WorkerRunner) -> None:
         while True:
@@ -374,6 +376,13 @@ class Coordinator:
         if self._finishing and not self._closing and len(drained) == self._config.workers:
             self._closing = True
             environment.runner.send_message("faultlab-finish")
+
+
+def _whole_events(path: Path) -> Iterator[Event]:
+    """Skips a torn last line: its worker was killed in that write, or is still in it."""
+    decoder = msgspec.json.Decoder(Event)
+    with path.open("rb") as stream:
+        yield from map(decoder.decode, takewhile(lambda line: line.endswith(b"\n"), stream))
 
 
 def _chunks(path: Path) -> Iterator[bytes]:

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from faultlab.contract.load import LATENCY_BOUNDS_S, LoadPace, LoadWindow
+from faultlab.contract.load import LATENCY_BOUNDS_S, PROCESSES_PER_WORKER, LoadPace, LoadWindow
 from faultlab.history.events import Event, EventType, encode_event
 from faultlab.history.operations import UNEQUAL
 from faultlab.load.errors import Errors
@@ -24,7 +24,6 @@ BUFFER = 256 * 1024
 """Bytes of the history that wait to be written; who reads it has them written before."""
 FORGET_EVERY = 256
 """Completions; nobody reads old ones, they only take room."""
-PROCESSES_PER_WORKER = 10_000_000
 WINDOW_NS = 1_000_000_000
 PACE_NS = 3 * WINDOW_NS
 """Over how long it is measured what comes of a load: one bad second is no measure of a machine."""

@@ -1,5 +1,7 @@
 """What a worker tells the master of itself, twice a second."""
 
+import os
+
 import msgspec
 
 from faultlab.contract.load import LoadPace, LoadWindow
@@ -27,6 +29,7 @@ class WorkerReport(msgspec.Struct):
     errors: list[ErrorTotal] = []
     latencies: list[int] = []
     latency_sum_s: float = 0.0
+    pid: int = msgspec.field(default_factory=os.getpid)
 
 
 def report_of(worker: Worker) -> WorkerReport:
@@ -46,3 +49,19 @@ def report_of(worker: Worker) -> WorkerReport:
         latencies=recorder.latencies,
         latency_sum_s=recorder.latency_sum_s,
     )
+
+
+def failed_if_dead(report: WorkerReport) -> WorkerReport:
+    """Marks the last report of a worker as failed if its process ended before it finished.
+
+    Workers are the master's children, and gevent reaps them. A missed heartbeat would not tell a dead worker
+    from a slow one.
+    """
+    if report.phase in ("finished", "failed"):
+        return report
+    try:
+        os.kill(report.pid, 0)
+    except ProcessLookupError:
+        problem = f"a load worker (process {report.pid}) died; check whether the load pod ran out of memory"
+        return msgspec.structs.replace(report, phase="failed", problem=problem)
+    return report
