@@ -27,6 +27,10 @@ OF_A_SCENARIO: Final = frozenset(
     }
 )
 """What a path begins with that counts from the scenario's spec; every other is of the system under load."""
+PREVENT_NOTHING: Final = frozenset({"title", "description", "expect", "cleanup", "timeout", "seed"})
+"""Fields that change neither systems, load nor faults."""
+MAX_PREVENTED_BY: Final = 256
+GROUP: Final = "faultlab.dev"
 EXAMPLE: Final = "write for example --set preVote=false, --set load.users=50 or --set timeline.0.at=2s"
 
 
@@ -38,6 +42,7 @@ def vary(scenario: Document, settings: Sequence[str]) -> Document:
     to say. Raises CliError where the path leads nowhere.
     """
     varied = copy.deepcopy(scenario)
+    causes = []
     for setting in settings:
         path, equals, text = setting.partition("=")
         if not equals or not all(path.split(".")):
@@ -49,21 +54,62 @@ def vary(scenario: Document, settings: Sequence[str]) -> Document:
         spec = varied.setdefault("spec", {})
         names = path.split(".")
         target = spec if names[0] in OF_A_SCENARIO else _system_under_load(spec, setting)
+        before = _effective(spec)
         _put(target, names, value, text, setting)
+        if names[0] not in PREVENT_NOTHING and _effective(spec) != before:
+            causes.append(setting)
+    if causes:
+        # An anomaly that --set itself asks for is expected under the new settings.
+        original = _entries(scenario.get("spec") or {}, "expect")
+        for entry in _entries(varied["spec"], "expect"):
+            if "anomaly" in entry and entry in original:
+                entry["preventedBy"] = ", ".join(causes)[:MAX_PREVENTED_BY]
     return varied
 
 
+def _entries(spec: Document, field: str) -> list[Document]:
+    """Returns the objects of a list. What else is written there, the API server refuses later."""
+    found = spec.get(field)
+    return [each for each in found if isinstance(each, dict)] if isinstance(found, list) else []
+
+
+def _effective(spec: Document) -> Document:
+    """Returns a copy with defaults filled in if the spec is valid: setting a default changes nothing."""
+    from faultlab_operator.api import KINDS  # Slow to import, and only --set needs it.
+    from faultlab_operator.scenario.manifests import with_defaults
+
+    try:
+        whole = with_defaults("Scenario", spec)
+        for part in (*whole["systems"], *(entry["fault"] for entry in whole["timeline"])):
+            if part["kind"] in KINDS:
+                part["spec"] = with_defaults(part["kind"], part["spec"])
+    except ValueError:
+        whole = spec
+    return copy.deepcopy(whole)
+
+
 def _system_under_load(spec: Document, setting: str) -> Document:
-    """Its spec."""
-    wanted = (spec.get("load") or {}).get("system") or {}
-    for system in spec.get("systems") or ():
-        if (system.get("kind"), (system.get("metadata") or {}).get("name")) == (
-            wanted.get("kind"),
-            wanted.get("name"),
-        ):
-            found: Document = system.setdefault("spec", {})
-            return found
-    raise CliError(f"--set {setting!r} is for the system under load, and the scenario makes none: {EXAMPLE}")
+    """Returns the spec of the system under load; without a load, that of the scenario's only system."""
+    systems = _entries(spec, "systems")
+    if wanted := (spec.get("load") or {}).get("system"):
+        systems = [
+            system
+            for system in systems
+            if system.get("kind") == wanted.get("kind")
+            and (system.get("metadata") or {}).get("name") == wanted.get("name")
+        ]
+    else:
+        systems = [each for each in systems if str(each.get("apiVersion", GROUP)).startswith(GROUP)]
+    if len(systems) > 1:
+        raise CliError(
+            f"--set {setting!r}: the scenario has several systems; say which, as in systems.0.spec.{setting}"
+        )
+    if not systems:
+        raise CliError(
+            f"--set {setting!r} is for the system under load, and the scenario makes none: {EXAMPLE}"
+        )
+    found: Document = systems[0].setdefault("spec", {})
+    return found
 
 
 def _put(place: Any, names: Sequence[str], value: Any, text: str, setting: str) -> None:

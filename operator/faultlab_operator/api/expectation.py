@@ -55,12 +55,21 @@ class Expectation(Model):
         description="The bound: of failover and unavailability a duration, 1500ms; of what systems measure "
         'themselves a number in quotes, "1.25".',
     )
+    prevented_by: Annotated[str, Field(min_length=1, max_length=256)] | None = Field(
+        default=None,
+        description="Settings that may prevent the anomaly, such as lease=8s. If it does not occur, it "
+        "is reported as prevented by them and the run can pass. `faultlab run --set` fills this in.",
+    )
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
             "has(self.check) != has(self.anomaly)",
             "write either check: NAME (such as linearizable) or anomaly: NAME (such as nonLinearizable), "
             "one of the two",
+        ),
+        Rule(
+            "!has(self.preventedBy) || has(self.anomaly)",
+            "preventedBy belongs to an anomaly: leave it out here",
         ),
         Rule(
             f"!has(self.check) || !(self.check in {_TIMES}) || has(self.atMost)",

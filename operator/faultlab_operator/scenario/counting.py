@@ -78,6 +78,8 @@ def reasons_not_to_count(
     changes: Sequence[LoadChange] = (),
 ) -> list[str]:
     """Every reason, in the order of the run; empty when the run counts."""
+    if failed_to_start(record):
+        return [*record.reasons, _how_to_retry(record)]
     reasons = [*record.reasons, *(change.message for change in changes if change.from_outside)]
     ended = next((change for change in changes if change.what == "ended"), None)
     if not operations:
@@ -92,8 +94,20 @@ def reasons_not_to_count(
     if missing > 0 and ended is not None and not record.faults:
         reasons.append(f"nothing was broken before {ended.message}")
     elif missing > 0 and ended is None:
-        reasons.append(f"{missing} of the timeline's faults never came to be")
+        reasons.append(f"{missing} of the timeline's faults never started")
     return list(dict.fromkeys(reasons))
+
+
+def failed_to_start(record: RunRecord) -> bool:
+    """Whether the run was aborted before its timeline began. Everything else it lacks follows from that."""
+    return bool(record.reasons) and _phase(record.phases, "Fault") is None
+
+
+def _how_to_retry(record: RunRecord) -> str:
+    return (
+        "no fault was injected. To try again, repeat `faultlab run` (`--set timeout=10m` allows more time), "
+        f"or run `kubectl delete scenario {record.scenario} -n {record.namespace}` and apply it again"
+    )
 
 
 def _until(ended: LoadChange | None, windows: Sequence[FaultWindow]) -> list[FaultWindow]:

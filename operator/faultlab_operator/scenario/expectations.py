@@ -17,6 +17,7 @@ from faultlab_operator.scenario.errors import SpecError
 from faultlab_operator.scenario.linearizability import HistoryChecks
 from faultlab_operator.scenario.measure import Measure
 from faultlab_operator.scenario.measures import MEASURES
+from faultlab_operator.scenario.prevention import prevented, was_never_tested
 from faultlab_operator.scenario.promises import PROMISES, Promise, Stated
 from faultlab_operator.scenario.times import wall_ns
 from faultlab_operator.scenario.words import in_term
@@ -70,19 +71,25 @@ def check_expectations(expect: Sequence[Mapping[str, Any]], findings: Findings) 
     wrong = _unknown(expect, promises, findings.numbers, sorted(parts))
     if wrong:
         raise SpecError(wrong[0])
+    preventable = {breakable.get(str(entry.get("anomaly"))) for entry in expect if entry.get("preventedBy")}
     records: list[CheckRecord] = []
     asked: dict[str, set[str | None]] = {}
     """The parts of which something else is said, by promise; None: all."""
     for entry in expect:
         anomaly, name = str(entry.get("anomaly")), str(entry.get("check"))
         if anomaly in ANOMALIES:
-            records.append(_opposite(anomaly, CHECKS[ANOMALIES[anomaly]].run(entry, findings)))
+            records.append(_opposite(entry, CHECKS[ANOMALIES[anomaly]].run(entry, findings)))
         elif (promise := promises.get(breakable.get(anomaly, name))) is not None:
             part = entry.get("of")
             asked.setdefault(promise.name, set()).add(part)
             found = promise.of_all() if part is None else promise.of(part)
             assert found is not None, "somebody promised it"
-            records.append(_opposite(anomaly, found, part) if anomaly in breakable else found)
+            if anomaly in breakable:
+                found = _opposite(entry, found)
+            elif promise.name in preventable and was_never_tested(found):
+                # What prevents the anomaly in one part leaves the others nothing to defend against.
+                found = msgspec.structs.replace(found, result="pass")
+            records.append(found)
         elif name in CHECKS:
             records.append(CHECKS[name].run(entry, findings))
         elif name in findings.numbers:
@@ -108,7 +115,7 @@ def objections(
     numbers = [name for system in systems for name in system.measures]
     of_load = (*CHECKS, *(name for name, each in NUMBERS.items() if each.of_load))
     without_load = [
-        f"expect[{index}]: {entry.get('check') or entry.get('anomaly')} is told from what a load saw, and "
+        f"expect[{index}]: {entry.get('check') or entry.get('anomaly')} is judged from a load's history, and "
         f"this scenario has none: write one of {', '.join(sorted(promises))}"
         for index, entry in enumerate(expect)
         if not has_load and (entry.get("check") in of_load or entry.get("anomaly") in ANOMALIES)
@@ -171,9 +178,11 @@ def meaning_of(name: str) -> str:
     return check.meaning if check is not None else "An anomaly that this scenario expects to find."
 
 
-def _opposite(anomaly: str, found: CheckRecord, part: str | None = None) -> CheckRecord:
-    """The system is expected to break, and a run in which it does not is no Pass."""
-    name = f"anomaly {anomaly}" + (f" of {part}" if part else "")
+def _opposite(entry: Mapping[str, Any], found: CheckRecord) -> CheckRecord:
+    """The system is expected to break: a run in which it does not is no Pass, unless that was prevented."""
+    name = f"anomaly {entry['anomaly']}" + (f" of {entry['of']}" if entry.get("of") else "")
+    if entry.get("preventedBy") and (found.result == "pass" or was_never_tested(found)):
+        return prevented(name, found, entry["preventedBy"])
     if found.result == "fail":
         said = f"the expected anomaly occurred: {found.message}"
         return msgspec.structs.replace(found, name=name, result="pass", message=said)
@@ -284,7 +293,7 @@ CHECKS: Mapping[str, Check] = {
         anomaly="staleRead",
     ),
     "leaderChanged": Check("Did another member take over?", _leader_changed),
-    "leaderUnchanged": Check("Did the leader stay in office?", _leader_unchanged),
+    "leaderUnchanged": Check("Did the leader stay the same?", _leader_unchanged),
     **{name: Check(measure.meaning, _at_most) for name, measure in MEASURES.items()},
 }
 NUMBERS: Mapping[str, MembersMeasure] = {

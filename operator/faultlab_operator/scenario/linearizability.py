@@ -10,6 +10,7 @@ from faultlab.checker import CheckResult, check
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation
+from faultlab_operator.scenario.times import NS_PER_S
 
 MODEL = "mixed"
 """What the load offers: each key a register with compare-and-set, a list or a counter."""
@@ -45,6 +46,8 @@ class HistoryChecks:
     """The setting by which reads may be stale, as it is written; empty where they must not."""
     checker: Checker
     deadline: float
+    gap_ns: int | None = None
+    """From this time on operations may be missing, so only a violation before it is proof."""
 
     @cached_property
     def linearizable(self) -> CheckRecord:
@@ -63,6 +66,19 @@ class HistoryChecks:
         return replace(self, events=events)._ask(model, model, "")
 
     def _ask(self, name: str, model: str, note: str) -> CheckRecord:
+        if self.gap_ns is None:
+            return self._check(name, model, note)
+        complete = [event for event in self.events if event.time < self.gap_ns]
+        found = replace(self, events=complete)._check(name, model, note)
+        if found.result == "fail":
+            return found
+        message = (
+            f"no violation was found up to {self.gap_ns / NS_PER_S:.1f} s; after that a load worker's "
+            "operations may be missing from the history, so the rest proves nothing"
+        )
+        return CheckRecord(name, "unknown", found.operations, found.time_ms, message)
+
+    def _check(self, name: str, model: str, note: str) -> CheckRecord:
         if not self.events:
             return CheckRecord(name, "unknown", 0, 0.0, f"{note}there is no history")
         started = time.perf_counter()

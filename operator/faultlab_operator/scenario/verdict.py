@@ -15,15 +15,18 @@ from faultlab.history.operations import Operation
 from faultlab_operator.scenario.answers import Answers
 from faultlab_operator.scenario.counting import (
     arrival,
+    failed_to_start,
     fault_windows,
     load_changes,
     reasons_not_to_count,
     steady_window,
 )
 from faultlab_operator.scenario.expectations import Findings, check_expectations, is_proof
+from faultlab_operator.scenario.gaps import first_gap_ns
 from faultlab_operator.scenario.linearizability import Checker, HistoryChecks
 from faultlab_operator.scenario.managing import what_was_managed
 from faultlab_operator.scenario.measures import Measured, take_all
+from faultlab_operator.scenario.prevention import prevention_notes
 from faultlab_operator.scenario.promises import accounts, check_promises, numbers
 from faultlab_operator.scenario.record import RunRecord
 from faultlab_operator.scenario.recorded import RecordedRun
@@ -46,7 +49,9 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
     lasting = [each for each in run.operations if each.index not in run.gone]
     measures = take_all(Measured(record, lasting, bool(elections)), windows, steady)
     injected_ns = min((wall_ns(f.injected_at) for f in record.faults if f.injected_at), default=None)
-    history = HistoryChecks(run.history, record.weak_reads, checker, deadline)
+    history = HistoryChecks(
+        run.history, record.weak_reads, checker, deadline, first_gap_ns(record, run.history)
+    )
     findings = Findings(
         history=history,
         answers=answers,
@@ -66,6 +71,10 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
     )
     told = accounts(run, [fault.window for fault in windows])
     verdict, reasons = decide(checks, not_counting)
+    if verdict == "Inconclusive" and failed_to_start(record):
+        reasons = not_counting
+    if not not_counting:
+        notes = (*prevention_notes(checks), *notes)
     return VerdictDocument(
         verdict=verdict,
         reasons=tuple(reasons),

@@ -12,6 +12,8 @@ from test_run import VERDICT
 
 from faultlab_cli.comparing import compare, earlier_run
 from faultlab_cli.errors import CliError
+from faultlab_cli.library import SCENARIOS
+from faultlab_cli.run import load_scenario
 from faultlab_cli.varying import vary
 
 
@@ -90,3 +92,29 @@ def test_a_folder_that_is_no_whole_run_is_named(tmp_path: Path) -> None:
     one = kept(tmp_path / "one", "s", 0)
     with pytest.raises(CliError, match=r"run\.json"):
         compare(one, one, console, open_page=False)
+
+
+def locks() -> dict[str, Any]:
+    return load_scenario(SCENARIOS.file(Path("lock-holder-pauses")))
+
+
+def test_without_a_load_a_field_belongs_to_the_only_system() -> None:
+    document = locks()
+    assert vary(document, ["lease=8s"])["spec"]["systems"][0]["spec"]["lease"] == "8s"
+    document["spec"]["systems"] *= 2
+    with pytest.raises(CliError, match=r"several systems.*systems\.0\.spec\.lease=8s"):
+        vary(document, ["lease=8s"])
+
+
+@pytest.mark.parametrize(
+    ("settings", "causes"),
+    [
+        (["lease=8s", "seed=4"], ["lease=8s", "lease=8s"]),
+        (["title=Mine", "timeout=5m"], []),
+        (["warmUp.minimumOperationsPerSecond=0"], []),
+        (["lease=8s", "expect.1.of=etcd"], ["lease=8s"]),
+    ],
+)
+def test_only_a_setting_that_changes_the_run_can_prevent_its_anomalies(settings, causes) -> None:
+    expect = vary(locks(), settings)["spec"]["expect"]
+    assert [entry["preventedBy"] for entry in expect if "preventedBy" in entry] == causes

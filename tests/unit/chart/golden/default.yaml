@@ -4365,11 +4365,20 @@ spec:
                       type: string
                       description: 'The bound: of failover and unavailability a duration, 1500ms; of what
                         systems measure themselves a number in quotes, "1.25".'
+                    preventedBy:
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                      description: Settings that may prevent the anomaly, such as lease=8s. If it does
+                        not occur, it is reported as prevented by them and the run can pass. `faultlab
+                        run --set` fills this in.
                   type: object
                   x-kubernetes-validations:
                   - message: 'write either check: NAME (such as linearizable) or anomaly: NAME (such as
                       nonLinearizable), one of the two'
                     rule: has(self.check) != has(self.anomaly)
+                  - message: 'preventedBy belongs to an anomaly: leave it out here'
+                    rule: '!has(self.preventedBy) || has(self.anomaly)'
                   - message: 'this check needs a bound: write for example {check: failover, atMost: 1500ms}'
                     rule: '!has(self.check) || !(self.check in [''failover'', ''unavailability'']) ||
                       has(self.atMost)'
