@@ -19,7 +19,7 @@ _LOOPBACK_INDEX: Final = 1
 
 
 def look(version: str) -> Capabilities:
-    """Tries everything; takes some 50 ms, and leaves nothing behind."""
+    """Tries everything; takes under a second on an idle machine, and leaves nothing behind."""
     trials: dict[str, Trial] = {}
     for injector in INJECTORS.values():
         trials |= injector.trials

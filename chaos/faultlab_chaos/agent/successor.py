@@ -118,6 +118,7 @@ def _session(api: ApiServer) -> aiohttp.ClientSession:
     options: dict[str, Any] = {"base_url": api.url, "headers": headers}
     if api.url.startswith("https:"):
         trusted = ssl.create_default_context(cafile=str(api.account / "ca.crt"))
+        trusted.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 rejects older EKS and MicroK8s CAs.
         options["connector"] = aiohttp.TCPConnector(ssl=trusted)
     return aiohttp.ClientSession(**options)
 

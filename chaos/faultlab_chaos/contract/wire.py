@@ -112,6 +112,8 @@ class InjectionState(msgspec.Struct, frozen=True, rename="camel"):
     message: str = ""
     """Why it is not applied: the pod is not here, the kernel refused, ..."""
     lease_remaining_ms: int = 0
+    marked_unix_ns: int = 0
+    """When the container stopped at its mark, by the node's wall clock; 0 without a mark, or before it."""
 
 
 class InjectionsStatus(msgspec.Struct, frozen=True, rename="camel"):

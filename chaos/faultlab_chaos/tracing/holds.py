@@ -5,7 +5,7 @@ import select
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, ClassVar, Final
@@ -14,7 +14,10 @@ from weakref import WeakValueDictionary
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.errors import KernelRefused
 
-WORKER: Final = Path(__file__).with_name("worker.py")
+_WORKER: Final = (
+    "import sys; sys.path.append(sys.argv[1]); import faultlab_chaos.tracing.worker as w; w.main()"
+)
+"""Run without site-packages, which would take longer than the rest of its start."""
 ANSWER_S: Final = 0.8
 """A container with thousands of threads is held within a tenth of it."""
 
@@ -25,13 +28,17 @@ MOMENT_MS: Final = 1000
 class Hold:
     """One container that stands still, or that will at its mark. Not for two threads at once."""
 
-    def __init__(self, process: "subprocess.Popen[bytes]", container: Container, *, mark: bool) -> None:
+    def __init__(
+        self, process: "subprocess.Popen[bytes]", container: Container, patience_s: float, *, mark: bool
+    ) -> None:
+        self._patience_s = patience_s
         self.container = container
         self.mark = mark
-        self.marked = False
-        """Whether a thread is held at its mark."""
+        self.marked_unix_ns = 0
+        """When a thread stopped at its mark; 0 until then."""
         self._process = process
         self._unread = b""
+        self._unanswered = 0
 
     @property
     def ended(self) -> bool:
@@ -44,8 +51,8 @@ class Hold:
 
     def hear(self) -> None:
         """Takes in whether a thread has come to its mark."""
-        if self.mark and not self.marked:
-            self.marked = "marked" in self._hear(0.0)
+        if self.mark and not self.marked_unix_ns:
+            self._hear(0.0)
 
     @contextmanager
     def still(self) -> Iterator[None]:
@@ -53,15 +60,31 @@ class Hold:
 
         Raises KernelRefused.
         """
-        self._say({"still": True})
         try:
-            while "still" not in (answer := self._hear(ANSWER_S)):
-                if not answer:
-                    raise KernelRefused(f"it took longer than {ANSWER_S:g} s to stop")
-                self.marked = self.marked or "marked" in answer
+            self._ask({"still": True}, "still")
             yield
         finally:
             self._say({"still": False})
+
+    def write(self, process: int, contents: Mapping[int, bytes]) -> None:
+        """Writes at these addresses of a stopped process, in order, even into code. Raises KernelRefused."""
+        writes = [(address, content.hex()) for address, content in contents.items()]
+        if error := self._ask({"process": process, "write": writes}, "edited"):
+            raise KernelRefused(f"cannot write into the memory of process {process}: {error}")
+
+    def map_pages(self, process: int, address: int, scratch: int) -> None:
+        """See `Tracee.map_pages`. Raises KernelRefused."""
+        if error := self._ask({"process": process, "map": address, "scratch": scratch}, "edited"):
+            raise KernelRefused(f"cannot map an executable page into process {process}: {error}")
+
+    def _ask(self, request: dict[str, Any], field: str) -> object:
+        """Returns `field` of the answer to this request, skipping late answers to earlier ones."""
+        self._say(request)
+        self._unanswered += 1
+        while answer := self._hear(self._patience_s):
+            if not self._unanswered:
+                return answer[field]
+        raise KernelRefused(f"the container's tracer did not answer within {self._patience_s:g} s")
 
     def end(self) -> None:
         """Everything runs again when this returns."""
@@ -80,10 +103,10 @@ class Hold:
                 "ends": ends,
             }
         )
-        answer = self._hear(ANSWER_S)
+        answer = self._hear(self._patience_s)
         if "error" in answer or not answer:
             self.end()
-            raise KernelRefused(str(answer.get("error") or f"it took longer than {ANSWER_S:g} s to hold"))
+            raise KernelRefused(str(answer.get("error") or f"it did not stop within {self._patience_s:g} s"))
         return int(answer.get("held") or answer.get("waiting") or 0)
 
     def _say(self, line: dict[str, Any]) -> None:
@@ -106,6 +129,9 @@ class Hold:
             self._unread += came
         line, _, self._unread = self._unread.partition(b"\n")
         found: dict[str, Any] = json.loads(line)
+        self.marked_unix_ns = found.get("marked", self.marked_unix_ns)
+        if "still" in found or "edited" in found:
+            self._unanswered -= 1
         return found
 
 
@@ -115,7 +141,8 @@ class Holder:
     _holds: ClassVar["WeakValueDictionary[Container, Hold]"] = WeakValueDictionary()
     """Of all holders: a process has one tracer, and who wants it to stand still has to ask that one."""
 
-    def __init__(self) -> None:
+    def __init__(self, patience_s: float | None = None) -> None:
+        self._patience_s = patience_s or ANSWER_S
         self._spare: subprocess.Popen[bytes] | None = None
 
     def warm(self) -> None:
@@ -128,7 +155,7 @@ class Holder:
 
         Raises KernelRefused.
         """
-        hold = Hold(self._take_spare(), container, mark=mark)
+        hold = Hold(self._take_spare(), container, self._patience_s, mark=mark)
         hold.begin(lease_ms)
         self._holds[container] = hold
         return hold
@@ -138,12 +165,12 @@ class Holder:
 
         Raises KernelRefused.
         """
-        hold = Hold(self._take_spare(), container, mark=False)
+        hold = Hold(self._take_spare(), container, self._patience_s, mark=False)
         hold.begin(lease_ms, ends=True)
         return hold
 
     @contextmanager
-    def still(self, container: Container) -> Iterator[None]:
+    def still(self, container: Container) -> Iterator[Hold]:
         """Nothing of the container runs inside; what holds it already goes on holding it afterwards.
 
         Raises KernelRefused.
@@ -151,11 +178,11 @@ class Holder:
         standing = self._holds.get(container)
         if standing is not None and not standing.ended:
             with standing.still():
-                yield
+                yield standing
             return
-        hold = self.hold(container, MOMENT_MS)
+        hold = self.hold(container, max(MOMENT_MS, int(self._patience_s * 1000)))
         try:
-            yield
+            yield hold
         finally:
             hold.end()
 
@@ -174,7 +201,7 @@ class Holder:
 
 
 def _start() -> "subprocess.Popen[bytes]":
-    command = [sys.executable, "-IS", str(WORKER)]
+    command = [sys.executable, "-ISc", _WORKER, str(Path(__file__).parents[2])]
     return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
 

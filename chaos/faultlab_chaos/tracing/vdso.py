@@ -6,9 +6,11 @@ those that it forks from then on; one that it executes has a new vDSO.
 
 import os
 import struct
+from functools import cache
 from typing import Final, NamedTuple
 
 from faultlab_chaos.errors import KernelRefused
+from faultlab_chaos.tracing import memory
 
 _ELF_64: Final = b"\x7fELF\x02"
 _DYNAMIC: Final = 2
@@ -23,33 +25,35 @@ class Vdso(NamedTuple):
     address: int
     image: bytes
 
-    def write(self, offset: int, content: bytes) -> None:
-        """Raises KernelRefused."""
-        try:
-            memory = os.open(f"/proc/{self.process}/mem", os.O_WRONLY | os.O_CLOEXEC)
-            try:
-                os.pwrite(memory, content, self.address + offset)
-            finally:
-                os.close(memory)
-        except OSError as error:
-            raise _refused(self.process, error) from error
-
 
 def vdso_of(process: int) -> Vdso:
-    """Raises KernelRefused for a process that has none, has ended, or may not be looked into."""
+    """Raises KernelRefused for a process that has none, has ended, or may not be inspected."""
+    found = next((region for region in memory.regions(process) if region.name == "[vdso]"), None)
+    if found is None:
+        raise KernelRefused(f"process {process} has no vDSO")
+    return Vdso(process, found.start, memory.read(process, found.start, found.end - found.start))
+
+
+@cache
+def is_writable() -> bool:
+    """Whether a vDSO can be written without tracing its process.
+
+    Not with CONFIG_PROC_MEM_FORCE_PTRACE, CONFIG_PROC_MEM_NO_FORCE or the matching `proc_mem.force_override`.
+    """
+    own = vdso_of(os.getpid())
     try:
-        with open(f"/proc/{process}/maps", encoding="utf-8", errors="replace") as maps:
-            found = next((line for line in maps if line.rstrip().endswith("[vdso]")), None)
-        if found is None:
-            raise KernelRefused(f"process {process} has no vDSO")
-        first, end = (int(address, 16) for address in found.split()[0].split("-"))
-        memory = os.open(f"/proc/{process}/mem", os.O_RDONLY | os.O_CLOEXEC)
-        try:
-            return Vdso(process, first, os.pread(memory, end - first, first))
-        finally:
-            os.close(memory)
-    except OSError as error:
-        raise _refused(process, error) from error
+        memory.write(own.process, own.address, own.image[:1])
+    except KernelRefused:
+        return False
+    return True
+
+
+def section_headers(image: bytes) -> int:
+    """The offset of 256 or more executable bytes that only debuggers read. Raises KernelRefused."""
+    offset, size, count = struct.unpack_from("<Q10xHH", image, 40)
+    if size * count < 256 or offset + size * count > len(image):
+        raise KernelRefused("the vDSO has no section headers")
+    return int(offset)
 
 
 def functions(image: bytes) -> dict[str, int]:
@@ -70,7 +74,3 @@ def functions(image: bytes) -> dict[str, int]:
         name, _, _, _, offset, _ = _SYMBOL.unpack_from(image, at)
         found[image[strings + name : image.index(b"\0", strings + name)].decode("latin-1")] = offset
     return found
-
-
-def _refused(process: int, error: OSError) -> KernelRefused:
-    return KernelRefused(f"the memory of process {process}: {error.strerror}", error.errno or 0)

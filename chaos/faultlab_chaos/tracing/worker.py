@@ -1,14 +1,16 @@
 """Holds the processes of one container, for as long as its lease is renewed.
 
-Started by `holds.py` ahead of time, since that takes longer than all that follows; it stands alone, and
-imports nothing of the project. Lines of JSON come in, and go out:
+Started by `holds.py` ahead of time, since that takes longer than all that follows; it imports only
+the standard library and `tracee.py`. Lines of JSON come in, and go out:
 
     {"pid": 41, "started": 8123, "lease": 3.0, "mark": false}    hold this process and its descendants
     {..., "ends": true}                                         let it run, and keep its end from its parent
     {"lease": 3.0}                                              go on for so long from now
     {"still": true}, {"still": false}                           stop all for a moment, also before the mark
-    -> {"held": 12, "ms": 3.1} or {"error": "..."}; with a mark {"waiting": 12}, and later {"marked": 57};
-       {"still": 12} once they stand
+    {"process": 41, "write": [[ADDRESS, "HEX"], ...]}           while stopped: see `Tracee.write`
+    {"process": 41, "map": ADDRESS, "scratch": ADDRESS}         while stopped: see `Tracee.map_pages`
+    -> {"held": 12, "ms": 3.1} or {"error": "..."}; with a mark {"waiting": 12}, then {"marked": UNIX_NS};
+       {"still": 12} once they have stopped; {"edited": "", or why not} after "write" and "map"
 
 With `mark` everything runs until a thread raises SIGWINCH, which programs do not hear; then all are held,
 and that one exactly there. There is no command for the end: when this process ends, by itself when its lease
@@ -16,36 +18,34 @@ is over, with its input or by SIGKILL, the kernel lets everything go that it hol
 """
 
 import contextlib
-import ctypes
 import json
 import os
 import select
 import signal
 import sys
 import time
+from typing import Any
 
-SEIZE, INTERRUPT, CONT, LISTEN = 0x4206, 0x4207, 7, 0x4208
+from faultlab_chaos.tracing.tracee import (
+    ALL_THREADS,
+    CONT,
+    EVENT_STOP,
+    INTERRUPT,
+    LISTEN,
+    SEIZE,
+    TRACE_SYSGOOD,
+    Tracee,
+    ptrace,
+)
+
 FOLLOW = 0x02 | 0x04 | 0x08  # fork, vfork and clone: what is begun is seized as well
-EVENT_STOP = 128
-ALL_THREADS = 0x40000000
 MAX_ROUNDS = 100
 LOOK_S = 0.2
 STILL_S = 1.0  # nothing ends in the moment for which all are stopped
 
-_libc = ctypes.CDLL(None, use_errno=True)
-_libc.ptrace.argtypes = [ctypes.c_long] * 4
-_libc.ptrace.restype = ctypes.c_long
-
 
 class Refused(Exception):
     """Why nothing is held."""
-
-
-def ptrace(request: int, thread: int, data: int = 0) -> None:
-    """Raises OSError."""
-    if _libc.ptrace(request, thread, 0, data) < 0:
-        number = ctypes.get_errno()
-        raise OSError(number, os.strerror(number))
 
 
 def started_ticks(process: int) -> int:
@@ -106,8 +106,10 @@ class Holder:
         self.held: set[int] = set()
         self.marked: int | None = None
         """The thread that has come to its mark; all others are held as well."""
-        self._still: dict[int, int] | None = None
-        """While all are stopped for a moment: with what status each has stopped."""
+        self.marked_unix_ns = 0
+        self._stopped: dict[int, int] = {}
+        """The wait status of each thread that is stopped now."""
+        self._still = False
 
     def take(self) -> None:
         """Seizes every thread until a round finds no new one, and stops them unless a mark is waited for."""
@@ -124,14 +126,14 @@ class Holder:
                     continue  # it has ended meanwhile
                 self.held.add(thread)
             for thread in () if self._mark else new & self.held:
-                os.waitpid(thread, ALL_THREADS)  # each needs a moment of a processor, all at the same time
+                self._record(*os.waitpid(thread, ALL_THREADS))
         if not self.held:
             raise Refused("the container has ended")
 
     def _seize(self, thread: int, options: int) -> None:
         """Raises Refused, or ProcessLookupError where it has ended."""
         try:
-            ptrace(SEIZE, thread, options)
+            ptrace(SEIZE, thread, options | TRACE_SYSGOOD)
         except ProcessLookupError:
             raise
         except OSError as error:
@@ -149,51 +151,70 @@ class Holder:
                 return False
             if not thread:
                 return True
-            if os.WIFSTOPPED(status):
-                self.held.add(thread)
-                if self._mark:
-                    self._pass(thread, status)
-            else:
-                self.held.discard(thread)
+            if self._record(thread, status) and self._mark:
+                self._pass(thread, status)
+
+    def _record(self, thread: int, status: int) -> bool:
+        """Whether the thread has stopped, and not ended."""
+        if os.WIFSTOPPED(status):
+            self.held.add(thread)
+            self._stopped[thread] = status
+            return True
+        self.held.discard(thread)
+        self._stopped.pop(thread, None)
+        return False
 
     def still(self) -> int:
-        """Has every thread stop until `go_on`; how many there are. They stand already unless a mark is
-        waited for."""
-        if not self._mark or self.marked is not None:
-            return len(self.held)
-        self._still = {}
-        for thread in self.held:
+        """Stops every thread until `go_on`, and returns how many there are."""
+        self._still = True
+        for thread in self.held - self._stopped.keys():
             with contextlib.suppress(ProcessLookupError):
                 ptrace(INTERRUPT, thread)
-        while self.held - self._still.keys():
-            thread, status = os.waitpid(-1, ALL_THREADS)
-            if os.WIFSTOPPED(status):
-                self.held.add(thread)
-                self._still[thread] = status
-            else:
-                self.held.discard(thread)
+        while self.held - self._stopped.keys():
+            self._record(*os.waitpid(-1, ALL_THREADS))
         return len(self.held)
 
     def go_on(self) -> None:
-        """Each thread does what it was about to do."""
-        stopped, self._still = self._still or {}, None
-        for thread, status in stopped.items():
+        """Each thread does what it was about to do, unless the container is paused."""
+        self._still = False
+        for thread, status in list(self._stopped.items()) if self._mark else ():
             self._pass(thread, status)
+
+    def edit(self, asked: dict[str, Any]) -> str:
+        """Writes or maps memory in a stopped process. Returns why that failed; empty if it did not."""
+        own = self._stopped.keys() & tree_of(asked["process"]).get(asked["process"], [])
+        # A thread that is stopped inside fork or clone cannot start another system call.
+        usable = [
+            Tracee(each, self._stopped[each]) for each in own if self._stopped[each] >> 16 in (0, EVENT_STOP)
+        ]
+        if not usable:
+            return "it has ended, or is just forking"
+        tracee = usable[0]
+        try:
+            if "map" in asked:
+                # A thread that waits in the kernel is not inside a restartable sequence (rseq).
+                tracee = next(filter(Tracee.in_system_call, usable), tracee)
+                tracee.map_pages(asked["map"], asked["scratch"])
+            for address, content in asked.get("write", ()):
+                tracee.write(address, bytes.fromhex(content))
+        except OSError as error:
+            return str(error.strerror)
+        finally:
+            self._record(tracee.thread, tracee.status)
+        return ""
 
     def _pass(self, thread: int, status: int) -> None:
         """Lets a thread go on that has stopped, with its signal, until one has come to its mark."""
-        if self._still is not None:
-            self._still[thread] = status
+        if self._still or self.marked is not None:
             return
         number, event = os.WSTOPSIG(status), status >> 16
-        if self.marked is not None:
-            return
         if event == 0 and number == signal.SIGWINCH:
-            self.marked = thread
+            self.marked, self.marked_unix_ns = thread, time.time_ns()
             for other in self.held - {thread}:
                 with contextlib.suppress(ProcessLookupError):
                     ptrace(INTERRUPT, other)
             return
+        self._stopped.pop(thread, None)
         try:
             if event == EVENT_STOP and number != signal.SIGTRAP:
                 ptrace(LISTEN, thread)  # stopped by a signal of somebody else's: it stays so
@@ -258,7 +279,7 @@ def hear(holder: Holder, until: float) -> None:
     while holder.look() and (left_s := until - time.monotonic()) > 0:
         if holder.marked is not None and not told:
             told = True
-            say(marked=holder.marked)
+            say(marked=holder.marked_unix_ns)
         ready, _, _ = select.select([0, reading], [], [], min(left_s, LOOK_S))
         if reading in ready:
             os.read(reading, 4096)
@@ -270,12 +291,11 @@ def hear(holder: Holder, until: float) -> None:
             for asked in map(json.loads, whole):
                 if "lease" in asked:
                     until = time.monotonic() + asked["lease"]
+                elif "process" in asked:
+                    say(edited=holder.edit(asked))
+                    until = max(until, time.monotonic() + STILL_S)
                 elif asked["still"]:
                     until = max(until, time.monotonic() + STILL_S)
                     say(still=holder.still())
                 else:
                     holder.go_on()
-
-
-if __name__ == "__main__":
-    main()

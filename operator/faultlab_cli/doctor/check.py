@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
 Status = Literal["ok", "limited", "missing"]
-_TIMEOUT_S: Final = 20.0
+_TIMEOUT_S: Final = 60.0
 _NOT_FOUND: Final = 127
 
 

@@ -41,6 +41,7 @@ def linux_checks(machine: Machine) -> list[Check]:
             _netem_fix(machine),
         ),
         _ptrace(machine, tried),
+        _inside(tried, ("clock",), "clock", "ClockFault: shifts the clocks of a running process", ""),
     ]
     return checks
 
@@ -129,7 +130,7 @@ def _netem_fix(machine: Machine) -> str:
 
 def _ptrace(machine: Machine, tried: Mapping[str, str] | None) -> Check:
     """Yama's level 1 asks for a child or CAP_SYS_PTRACE, which the agent has; 3 forbids it to everybody."""
-    what_for = "ClockFault: shifts the clock of a running process"
+    what_for = "ProcessFault and ClockFault: stops a running process"
     level = _setting(machine, "kernel.yama.ptrace_scope")
     if level == "3":
         fix = f"echo kernel.yama.ptrace_scope=1 | sudo tee {_SYSCTL_FILE} && sudo reboot"

@@ -1,8 +1,11 @@
 """Processes that are told another time: by their own clocks, while their neighbours' go on, and true again by
 itself."""
 
+import ctypes
 import json
+import os
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -17,12 +20,17 @@ import pytest
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import ClockInjection, InjectionState, PodRef, ProcessInjection
 from faultlab_chaos.errors import ContainerNotFound, KernelRefused
-from faultlab_chaos.injectors.clock import looking, shifting
+from faultlab_chaos.injectors.clock import looking, placement, shifting
+from faultlab_chaos.injectors.clock.detour import PATCH_BYTES, Detour, Settings, decode
 from faultlab_chaos.injectors.clock.injector import ClockInjector
 from faultlab_chaos.injectors.clock.looking import Clocks, Seen
+from faultlab_chaos.injectors.clock.note import Note
 from faultlab_chaos.injectors.clock.trials import TRIALS
 from faultlab_chaos.injectors.process.injector import ProcessInjector
-from faultlab_chaos.tracing.vdso import vdso_of
+from faultlab_chaos.injectors.subject import NAME, PATIENCE_S
+from faultlab_chaos.tracing import memory
+from faultlab_chaos.tracing.holds import Holder, state_of
+from faultlab_chaos.tracing.vdso import is_writable, vdso_of
 from faultlab_chaos.tracing.worker import started_ticks
 
 CLOCK = Path(shifting.__file__).parent
@@ -56,10 +64,34 @@ from faultlab_chaos.tracing.worker import started_ticks
 class Pods:
     def find(self, pods):
         return dict.fromkeys(pods, Container("demo-0", {process}, started_ticks({process})))
-agent = ClockInjector(Pods())
+agent = ClockInjector(Pods(), 15)
 agent.apply("lab", [{jump}])
 print("shifted", flush=True)
 time.sleep(60)
+"""
+DYING_TRACERS = """
+import os, sys
+from faultlab_chaos.tracing import tracee, vdso, worker
+process, ptrace = int(sys.argv[1]), tracee.ptrace
+own = vdso.vdso_of(process)
+def dying(request, *arguments, **named):
+    global steps
+    result = ptrace(request, *arguments, **named)
+    steps -= request not in (tracee.PEEK, tracee.POKE)
+    if not steps:
+        os.kill(os.getpid(), 9)
+    return result
+tracee.ptrace = dying
+for steps in range(1, 100):
+    if not os.fork():
+        holder = worker.Holder(process, worker.started_ticks(process), mark=False)
+        holder.take()
+        scratch = own.address + vdso.section_headers(own.image)
+        holder.edit({"process": process, "map": (1 << 40) + (steps << 16), "scratch": scratch})
+        os._exit(0)
+    print(os.wait()[1], flush=True)
+    if not sys.stdin.readline():
+        break
 """
 CORRECTED = """
 import sys
@@ -77,10 +109,24 @@ glass["main"]()
 
 @pytest.fixture(autouse=True)
 def _can() -> None:
-    try:
-        shifting.detour()
-    except KernelRefused as error:
-        pytest.skip(str(error))
+    if os.uname().machine != placement.MACHINE:
+        pytest.skip("clocks can only be shifted on x86-64")
+
+
+@pytest.fixture
+def strict_kernel(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """As with CONFIG_PROC_MEM_FORCE_PTRACE: the agent's own writes respect page protection."""
+
+    def write(process: int, address: int, content: bytes) -> None:
+        buffer, vector = ctypes.create_string_buffer(content), ctypes.c_ulong * 2
+        local, remote = vector(ctypes.addressof(buffer), len(content)), vector(address, len(content))
+        if ctypes.CDLL(None).process_vm_writev(process, local, 1, remote, 1, 0) != len(content):
+            raise KernelRefused("read-only memory")
+
+    monkeypatch.setattr(memory, "write", write)
+    is_writable.cache_clear()
+    yield
+    is_writable.cache_clear()
 
 
 class Program:
@@ -163,7 +209,7 @@ def program(started: Callable[..., object]) -> Program:
 def injector(*processes: int) -> Iterator[ClockInjector]:
     pods = Pods()
     pods.processes = {f"demo-{i}": process for i, process in enumerate(processes)}
-    made = ClockInjector(pods)  # type: ignore[arg-type]
+    made = ClockInjector(pods, PATIENCE_S)  # type: ignore[arg-type]
     made.tidy()
     try:
         yield made
@@ -196,8 +242,98 @@ def test_a_wall_clock_jumps_for_one_container_alone_and_is_true_again_when_it_en
         assert agent.apply("lab", []) == []
         assert program.shift() == near(0, 0)
         assert agent.standing() == []
-    image = vdso_of(program.process.pid).image
-    assert shifting.detour().found(image) is None
+    assert placement.installed(vdso_of(program.process.pid)) is None
+
+
+def with_tail(free_bytes: int) -> bytes:
+    return placement.detour().pristine.rstrip(b"\0") + bytes(free_bytes)
+
+
+def test_a_patch_goes_into_a_tail_of_0_to_2000_bytes_only_if_it_fits() -> None:
+    note = Note.of(NAME, ClockInjection(NAME, 0, ()), PodRef(NAME, NAME, NAME, NAME))
+    settings = Settings(tuple(range(12)), 1, 2, 3, 4)
+    for free_bytes in range(2001):
+        image = bytearray(with_tail(free_bytes))
+        detour = Detour(bytes(image))
+        if detour.tail is None:
+            assert free_bytes < PATCH_BYTES + 32
+        else:
+            assert image[detour.tail :].startswith(bytes(PATCH_BYTES))
+        offset = detour.tail or -(2**30)
+        writes = detour.writes(offset, settings, note)
+        assert decode(writes.pop(offset)) == (settings, note)
+        for at, jump in writes.items():
+            image[at : at + len(jump)] = jump
+        assert detour.offset_in(bytes(image)) == offset
+
+
+@pytest.mark.parametrize("free_bytes", [0, PATCH_BYTES - 1, PATCH_BYTES + 32, 2000])
+def test_a_clock_is_shifted_whatever_the_tail_and_the_length_of_names(
+    free_bytes: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    real = placement.detour()
+    monkeypatch.setattr(real, "tail", Detour(with_tail(free_bytes)[: len(real.pristine)]).tail)
+    TRIALS["clock"].attempt()
+
+
+@pytest.mark.usefixtures("strict_kernel")
+def test_where_only_a_tracer_may_write_code_pages_are_mapped_once_and_renewals_stop_nothing(
+    program: Program, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    process, addresses = program.process.pid, set()
+    with injector(process) as agent:
+        for name in ("f", "g"):
+            jump = ClockInjection(name, 60_000, (POD,), jump_ms=HOUR_MS)
+            assert one(agent.apply("lab", [jump])).message == ""
+            with monkeypatch.context() as patched:
+                patched.delattr(Holder, "still")
+                assert one(agent.apply("lab", [jump])).message == ""
+            assert one(agent.standing()).message == ""
+            assert program.shift() == near(3600, 0)
+            patch = placement.installed(vdso_of(process))
+            assert patch is not None
+            addresses.add(patch.address)
+        agent.undo()
+    assert len(addresses) == 1
+    assert vdso_of(process).image == placement.detour().pristine
+
+
+@pytest.mark.usefixtures("strict_kernel")
+def test_mapping_pages_neither_wakes_a_paused_process_nor_loses_its_signals(program: Program) -> None:
+    process = program.process.pid
+    pause = Holder(PATIENCE_S).hold(Container(POD.name, process, started_ticks(process)), 60_000)
+    try:
+        program.process.send_signal(signal.SIGUSR1)
+        with injector(process) as agent:
+            assert one(agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])).applied
+        assert state_of(process) == "t"
+    finally:
+        pause.end()
+    assert program.process.wait(PATIENCE_S) == -signal.SIGUSR1
+
+
+def test_a_process_survives_the_death_of_its_tracer_at_every_step_of_mapping(program: Program) -> None:
+    command = [sys.executable, "-c", DYING_TRACERS, str(program.process.pid)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as tracers:
+        assert tracers.stdin is not None
+        assert tracers.stdout is not None
+        deaths = 0
+        while tracers.stdout.readline() == b"9\n":
+            deaths += 1
+            assert program.shift() == near(0, 0)
+            assert f"SigBlk:\t{0:016}" in Path(f"/proc/{program.process.pid}/status").read_text()
+            tracers.stdin.write(b"\n")
+    assert deaths >= 20
+
+
+def test_pages_are_not_mapped_where_heap_or_stack_grow_or_beyond_a_jump() -> None:
+    def region(page: int, name: str) -> memory.Region:
+        return memory.Region(page << 12, (page + 1) << 12, "rw-p", name)
+
+    regions = [region(10, "[vdso]"), region(12, "[heap]"), region(100, "[stack]")]
+    assert placement.free_address(regions, 10 << 12) == 101 << 12
+    with pytest.raises(KernelRefused, match="within 2 GiB"):
+        placement.free_address(regions, 1 << 40)
 
 
 def test_a_shift_is_seen_while_a_time_service_corrects_the_true_clock(
@@ -239,9 +375,10 @@ def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
     drift = ClockInjection("f", 60_000, (POD,), drift_ppm=5000)
     with injector(program.process.pid) as agent:
         agent.apply("lab", [drift])
-        detour, vdso = shifting.detour(), vdso_of(program.process.pid)
-        for entry in detour.entries:
-            vdso.write(entry, detour.begins(entry))
+        vdso = vdso_of(program.process.pid)
+        with Holder(PATIENCE_S).still(Container(POD.name, vdso.process, started_ticks(vdso.process))) as hold:
+            originals = placement.detour().originals
+            hold.write(vdso.process, {vdso.address + at: code for at, code in originals.items()})
         assert one(agent.standing()).message == "its wall clock tells the true time"
         sped_up = Clocks(wall=Seen(0, 5000), monotonic=Seen(0, 0))
         monkeypatch.setattr(looking.Glass, "look", lambda _, processes: dict.fromkeys(processes, sped_up))
@@ -251,7 +388,7 @@ def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
 def test_a_shift_ends_with_its_lease_though_its_agent_was_killed_and_a_later_one_goes_on_with_it(
     program: Program,
 ) -> None:
-    jump = ClockInjection("f", 900, (POD,), jump_ms=HOUR_MS)
+    jump = ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)
     code = AGENT.format(process=program.process.pid, jump=jump)
     with subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE) as killed:
         assert killed.stdout is not None
@@ -259,12 +396,12 @@ def test_a_shift_ends_with_its_lease_though_its_agent_was_killed_and_a_later_one
         killed.kill()
     with injector(program.process.pid) as later:
         assert one(later.standing()).applied
-        later.apply("lab", [jump])
-    assert program.shift() == near(3600, 0)
-    deadline = time.monotonic() + 0.9
-    while program.shift() != near(0, 0):
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+        assert one(later.apply("lab", [jump])).applied
+        assert (one(later.standing()).id, one(later.standing()).pod) == ("f", POD)
+        assert program.shift() == near(3600, 0)
+        later.apply("lab", [ClockInjection("f", 100, (POD,), jump_ms=HOUR_MS)])
+    time.sleep(0.1)  # The lease.
+    assert program.shift() == near(0, 0)
 
 
 def test_a_fast_monotonic_clock_keeps_what_it_gained_and_never_runs_back(program: Program) -> None:
@@ -303,11 +440,12 @@ def test_a_frozen_clock_stands_still_also_for_what_the_container_starts_later(pr
         assert (program.shift(), program.shift("child")) == (near(0, 0), near(0, 0))
 
 
+@pytest.mark.usefixtures("strict_kernel")
 @pytest.mark.parametrize("mark", [False, True])
 def test_a_container_that_a_pause_has_hold_of_is_shifted_through_it(program: Program, mark: bool) -> None:
     pods = Pods()
     pods.processes = {POD.name: program.process.pid}
-    pause = ProcessInjector(pods)  # type: ignore[arg-type]
+    pause = ProcessInjector(pods, PATIENCE_S)  # type: ignore[arg-type]
     with injector(program.process.pid) as agent:
         pause.apply("lab", [ProcessInjection("p", 60_000, held=(POD,), mark=mark)])
         assert one(agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])).applied
@@ -329,8 +467,10 @@ def test_a_clock_has_one_fault_and_a_monotonic_one_is_never_turned_back(program:
             agent.check(ClockInjection("f", 60_000, (POD,), monotonic=True, jump_ms=-1))
 
 
-def test_a_node_that_can_says_so() -> None:
-    TRIALS["clock"].attempt()
+def test_the_trial_fails_where_the_real_injector_has_no_effect(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shifting, "shift", lambda *_: None)
+    with pytest.raises(KernelRefused, match="its wall clock"):
+        TRIALS["clock"].attempt()
 
 
 def wheel(name: str) -> str:
@@ -364,6 +504,7 @@ def test_redis_tells_another_time_and_forgets_keys_by_it(
     client.close()
 
 
+@pytest.mark.usefixtures("strict_kernel")
 def test_leases_of_etcd_follow_the_monotonic_clock_and_not_the_wall_clock(
     started: Callable[..., subprocess.Popen[bytes]], tmp_path: Path
 ) -> None:

@@ -13,7 +13,9 @@ from faultlab_cli.doctor import Check, checks, embedded_world_can_run, render, r
 from faultlab_cli.doctor.check import Answer, Machine
 
 GIB = 1 << 30
-INSIDE = dict.fromkeys(("namespaces", "bridge", "veth", "setns", "nftables", "netem", "tbf", "ptrace"), "")
+INSIDE = dict.fromkeys(
+    ("namespaces", "bridge", "veth", "setns", "nftables", "netem", "tbf", "ptrace", "clock"), ""
+)
 UBUNTU = 'NAME="Ubuntu"\nID=ubuntu\nID_LIKE=debian\n'
 MINT = 'ID=linuxmint\nID_LIKE="ubuntu debian"\n'
 FEDORA = "ID=fedora\n"
@@ -37,6 +39,7 @@ class FakeMachine(Machine):
         self.lacks: frozenset[str] = frozenset()
         self.engine = Answer(0, "28.1.0", "")
         self.kubectl = "v1.34.1"
+        self.etcd = "3.6.17"
         self.disk = 100 * GIB
         self.core_count = 8
         self.commands: list[Sequence[str]] = []
@@ -81,7 +84,7 @@ class FakeMachine(Machine):
         if command[0] == "kubectl":
             return Answer(0, json.dumps({"clientVersion": {"gitVersion": self.kubectl}}), "")
         if command[0].endswith("etcd"):
-            return Answer(0, "etcd Version: 3.6.1\nGit SHA: 1", "")
+            return Answer(0, f"etcd Version: {self.etcd}\nGit SHA: 1", "")
         return Answer(0, "version 7.2.4", "")
 
 
@@ -183,6 +186,26 @@ def test_netem_may_be_missing_and_the_command_fits_the_distribution(release: str
 def test_without_what_partitions_are_made_of_the_world_cannot_run(name: str) -> None:
     machine = FakeMachine(inside=INSIDE | {name: "not in this kernel"})
     assert not embedded_world_can_run(checks(machine))
+
+
+def test_a_clock_that_cannot_be_shifted_is_reported_although_ptrace_works() -> None:
+    after = found(FakeMachine(inside=INSIDE | {"clock": "cannot map an executable page"}))
+    assert (after["clock"].status, after["clock"].found) == ("missing", "cannot map an executable page")
+    assert after["ptrace"].status == "ok"
+
+
+@pytest.mark.parametrize("version", ["3.3.27", "3.4.41", "3.5.1", "3.5.27", "3.6.8"])
+def test_an_etcd_with_known_stale_reads_is_named(version: str) -> None:
+    check = found(FakeMachine(etcd=version))["etcd"]
+    assert check.status == "limited"
+    assert "before 3.4.42, 3.5.28, 3.6.9" in check.found
+    assert ("lose writes" in check.found) == (version == "3.5.1")
+    assert "v3.6.17" in check.fix
+
+
+@pytest.mark.parametrize("version", ["3.4.42", "3.5.28", "3.6.9", "3.7.0"])
+def test_a_fixed_etcd_is_fine(version: str) -> None:
+    assert found(FakeMachine(etcd=version))["etcd"].status == "ok"
 
 
 def test_a_probe_that_breaks_is_shown_not_taken_for_success() -> None:

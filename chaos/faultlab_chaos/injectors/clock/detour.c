@@ -1,4 +1,4 @@
-/* What the clocks of a process say while they are shifted: machine code that is put into the empty end of its vDSO.
+/* What the clocks of a process say while they are shifted: machine code that is put in or near its vDSO.
  *
  * The vDSO's own functions jump here, and what they were is called from here. `detour.py` reads these bytes from
  * `detour.bin`, and knows the places of what it writes. Built by

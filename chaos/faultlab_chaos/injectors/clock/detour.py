@@ -1,7 +1,8 @@
 """How a process is told another time: its vDSO's functions make a detour by code of ours. Pure.
 
-The code (`detour.c`) lies in the vDSO's empty end, with the settings that it reads at every call. They say
-until when they hold, so that the shift ends by itself. A note behind it says whose it is.
+A patch consists of the settings, the code (`detour.c`) that reads them at every call, and a note that says
+whose it is. The settings include a deadline, so the shift ends by itself. Offsets are relative to the start
+of the vDSO, and may lie outside it.
 """
 
 import struct
@@ -9,6 +10,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from faultlab_chaos.errors import KernelRefused
+from faultlab_chaos.injectors.clock.note import NOTE_BYTES, Note
 from faultlab_chaos.tracing.vdso import functions
 
 CODE: Final = Path(__file__).with_name("detour.bin").read_bytes()
@@ -19,10 +21,12 @@ MONOTONIC: Final = (1, 4, 6, 7)
 CLOCKS: Final = 12
 
 _SETTINGS: Final = struct.Struct(f"<{CLOCKS}qqqQq")
-_NOTE_LENGTH: Final = struct.Struct("<H")
-_ORIGINAL: Final = 128
+SETTINGS_BYTES: Final = _SETTINGS.size
+PATCH_BYTES: Final = len(CODE) + NOTE_BYTES
+ORIGINAL: Final = 128
 _ORIGINAL_BYTES: Final = 32
-_ENTRIES: Final = {"__vdso_clock_gettime": 160, "__vdso_gettimeofday": 168, "__vdso_time": 176}
+CLOCK_GETTIME: Final = 160
+_ENTRIES: Final = {"__vdso_clock_gettime": CLOCK_GETTIME, "__vdso_gettimeofday": 168, "__vdso_time": 176}
 _JUMP_BYTES: Final = 5
 _MOVABLE: Final = (
     *(b"\xf3\x0f\x1e\xfa", b"\x48\x89\xe5", b"\x48\x83\xe4\xf0"),  # endbr64; mov %rsp,%rbp; and $-16,%rsp
@@ -65,71 +69,65 @@ class Settings(NamedTuple):
 
 
 class Detour:
-    """Where everything has its place in the vDSO of this kernel."""
+    """The machine code for the vDSO of this kernel."""
 
     def __init__(self, pristine: bytes) -> None:
-        """Raises KernelRefused where there is no room, or functions begin in a way that is not known."""
+        """Raises KernelRefused if a function is missing or begins with unknown instructions."""
         offered = functions(pristine)
         missing = [name for name in _ENTRIES if name not in offered]
         if missing:
             raise KernelRefused(f"the vDSO has no {missing[0]}")
         self.pristine = pristine
-        self.place = (len(pristine.rstrip(b"\0")) + 31) & ~15
-        room = len(pristine) - self.place - len(CODE) - _NOTE_LENGTH.size
-        if room < 0:
-            raise KernelRefused(f"the vDSO has {-room} bytes too few of room for another clock")
-        self._room = room
-        clock = offered["__vdso_clock_gettime"]
-        begins = pristine[clock : clock + _movable(pristine[clock : clock + _ORIGINAL_BYTES])]
-        original = self.place + _ORIGINAL
-        moved = begins + _jump(original + len(begins), clock + len(begins))
-        self._code = CODE[:_ORIGINAL] + moved + CODE[_ORIGINAL + len(moved) :]
-        self.entries = {offered[name]: _jump(offered[name], self.place + at) for name, at in _ENTRIES.items()}
-        """Offset -> what stands there while the detour is made."""
+        tail = (len(pristine.rstrip(b"\0")) + 31) & ~15
+        self.tail = tail if tail + PATCH_BYTES <= len(pristine) else None
+        """The offset of the vDSO's unused end; None if a patch does not fit there."""
+        self._clock = clock = offered["__vdso_clock_gettime"]
+        self._prologue = pristine[clock : clock + _movable(pristine[clock : clock + _ORIGINAL_BYTES])]
+        # clock_gettime comes last: a patch counts as installed once that one jumps to it.
+        self._targets = {offered[name]: at for name, at in reversed(_ENTRIES.items())}
+        self.originals = {entry: pristine[entry : entry + _JUMP_BYTES] for entry in self._targets}
+        """Offset -> the bytes that the jumps to a patch replace."""
 
-    def code(self, settings: Settings, note: bytes) -> bytes:
-        """What belongs to `place`. Raises KernelRefused for a note that has no room."""
-        if len(note) > self._room:
-            raise KernelRefused(f"the vDSO has {self._room} bytes of room for a note of {len(note)}")
-        return (
-            _SETTINGS.pack(*settings.shown, *settings[1:])
-            + self._code[_SETTINGS.size :]
-            + (_NOTE_LENGTH.pack(len(note)) + note)
-        )
+    def code(self, offset: int) -> bytes:
+        """What lies between the settings and the note of a patch at `offset`."""
+        length = len(self._prologue)
+        moved = self._prologue + _jump(offset + ORIGINAL + length, self._clock + length)
+        return moved + CODE[ORIGINAL + len(moved) :]
 
-    def ending(self, settings: Settings) -> tuple[int, bytes]:
-        """Where and how to write only until when they hold."""
-        return self.place + _SETTINGS.size - 16, struct.pack("<Qq", settings.span, settings.left)
+    def writes(self, offset: int, settings: Settings, note: Note) -> dict[int, bytes]:
+        """Offset -> bytes that install a patch at `offset`, in the order in which to write them."""
+        patch = _SETTINGS.pack(*settings.shown, *settings[1:]) + self.code(offset) + note.encode()
+        return {offset: patch} | {entry: _jump(entry, offset + at) for entry, at in self._targets.items()}
 
-    def telling(self, clock: int, shown: int) -> tuple[int, bytes]:
-        """Where and how to write only what this clock was to say at `began`."""
-        return self.place + 8 * clock, struct.pack("<q", shown)
-
-    def found(self, image: bytes) -> tuple[Settings, bytes] | None:
-        """The settings and the note in a vDSO; None for one without a detour.
-
-        Raises KernelRefused for one that somebody else has changed.
-        """
+    def offset_in(self, image: bytes) -> int | None:
+        """Where the patch of this vDSO is; None if it has none. Raises KernelRefused for a foreign vDSO."""
         if image[:64] != self.pristine[:64]:
-            raise KernelRefused("its vDSO is not the one of this kernel's 64-bit processes")
-        if all(image[at : at + _JUMP_BYTES] == self.begins(at) for at in self.entries):
+            raise KernelRefused("it is not a 64-bit process of this kernel")
+        if image.startswith(self.originals[self._clock], self._clock):
             return None
-        code = self.place + _SETTINGS.size
-        note = self.place + len(CODE)
-        if image[code:note] != self._code[_SETTINGS.size :]:
-            raise KernelRefused("its vDSO was changed by another program: start the container anew")
-        values = _SETTINGS.unpack_from(image, self.place)
-        (length,) = _NOTE_LENGTH.unpack_from(image, note)
-        note += _NOTE_LENGTH.size
-        return Settings(values[:CLOCKS], *values[CLOCKS:]), image[note : note + length]
-
-    def begins(self, entry: int) -> bytes:
-        """What stands at the entry where no detour is made."""
-        return self.pristine[entry : entry + _JUMP_BYTES]
+        opcode, distance = struct.unpack_from("<ci", image, self._clock)
+        if opcode != b"\xe9":
+            raise KernelRefused("another program has changed its vDSO: restart the container")
+        return self._clock + _JUMP_BYTES + int(distance) - CLOCK_GETTIME
 
     def is_between(self, offset: int) -> bool:
-        """Whether a thread that is there would go on in the middle of what is to be written."""
-        return any(at < offset < at + _JUMP_BYTES for at in self.entries)
+        """Whether a thread that is there would resume in the middle of a jump."""
+        return any(at < offset < at + _JUMP_BYTES for at in self._targets)
+
+
+def decode(patch: bytes) -> tuple[Settings, Note | None]:
+    values = _SETTINGS.unpack_from(patch)
+    return Settings(values[:CLOCKS], *values[CLOCKS:]), Note.decode(patch[len(CODE) :])
+
+
+def deadline_update(address: int, settings: Settings) -> tuple[int, bytes]:
+    """Where and what to write to change only the deadline of the patch at `address`."""
+    return address + SETTINGS_BYTES - 16, struct.pack("<Qq", settings.span, settings.left)
+
+
+def clock_update(address: int, clock: int, shown: int) -> tuple[int, bytes]:
+    """Where and what to write to change only what one clock showed at `began`."""
+    return address + 8 * clock, struct.pack("<q", shown)
 
 
 def _jump(source: int, target: int) -> bytes:
@@ -142,6 +140,6 @@ def _movable(begins: bytes) -> int:
     while at < _JUMP_BYTES:
         instruction = next((each for each in _MOVABLE if begins.startswith(each, at)), None)
         if instruction is None:
-            raise KernelRefused(f"the vDSO's clock_gettime begins in a way that is not known: {begins.hex()}")
+            raise KernelRefused(f"the vDSO's clock_gettime begins with unknown instructions: {begins.hex()}")
         at += len(instruction)
     return at

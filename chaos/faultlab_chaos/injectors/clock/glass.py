@@ -1,23 +1,21 @@
-"""Looks at the clocks of other processes through their own vDSOs, without touching them.
+"""Reads the clocks of other processes by running copies of their patches, without touching them.
 
-Started by `looking.py`; it stands alone, and imports nothing of the project. It says `ready`; then a line
-comes in, numbers of processes as a list of JSON. This process makes the vDSO of each its own, and asks the
-time: the same code with the same settings on the same pages of the kernel's. What a system call says beside
-it is the true time. Out goes
+Started by `looking.py` with two offsets into a patch: where it calls the kernel's clock_gettime, and its own
+entry. It imports nothing of the project. It says `ready`; then each line of input is {"PROCESS": "HEX"}, the
+code and settings copied from that process. It runs them, compares with a system call, and answers
 
     {"PROCESS": {"0": [SHIFT_NS, PPM], "1": [SHIFT_NS, PPM]}, ...}
 
 by clock id: how far it is ahead of the true one, and how much faster it runs than the true monotonic clock.
-The true wall clock would not do for that: a time service may be correcting it, by a bit each few ms. A
-process that cannot be looked into is left out.
+The true wall clock would not do for that: a time service may be correcting it, by a bit each few ms.
 """
 
 import ctypes
 import json
-import os
-import select
+import mmap
 import sys
 import time
+from collections.abc import Callable
 
 CLOCK_GETTIME = 228
 CLOCKS = (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC)
@@ -27,6 +25,9 @@ TRIES = 40
 Look = dict[int, tuple[int, int, int]]
 """By clock id: the true monotonic time, how far the clock is ahead of that, and of the true one of its
 kind."""
+
+Reader = Callable[[int], int]
+"""Clock id -> its time in ns."""
 
 _libc = ctypes.CDLL(None)
 _told = (ctypes.c_long * 2)()
@@ -38,22 +39,24 @@ def true_ns(clock: int) -> int:
     return _told[0] * 1_000_000_000 + _told[1]
 
 
-def ahead(clock: int, true_clock: int) -> tuple[int, int]:
+def ahead(read: Reader, clock: int, true_clock: int) -> tuple[int, int]:
     """What the true clock says, and how far the shown one is ahead of it, in ns: of many looks the least
     disturbed."""
     looks = []
     for _ in range(TRIES):
         before = true_ns(true_clock)
-        shown = time.clock_gettime_ns(clock)
+        shown = read(clock)
         after = true_ns(true_clock)
         looks.append((after - before, (before + after) // 2, shown))
     _, true, shown = min(looks)
     return true, shown - true
 
 
-def look() -> Look:
-    """At the clocks that this process has now."""
-    return {clock: (*ahead(clock, time.CLOCK_MONOTONIC), ahead(clock, clock)[1]) for clock in CLOCKS}
+def look(read: Reader) -> Look:
+    """At the clocks of one process."""
+    return {
+        clock: (*ahead(read, clock, time.CLOCK_MONOTONIC), ahead(read, clock, clock)[1]) for clock in CLOCKS
+    }
 
 
 def seen(first: Look, last: Look) -> dict[int, tuple[int, int]]:
@@ -65,39 +68,37 @@ def seen(first: Look, last: Look) -> dict[int, tuple[int, int]]:
     return told
 
 
-def place_of(process: int) -> tuple[int, int]:
-    """Where its vDSO begins, and how long it is. Raises OSError or StopIteration."""
-    with open(f"/proc/{process}/maps", encoding="utf-8", errors="replace") as maps:
-        found = next(line for line in maps if line.rstrip().endswith("[vdso]"))
-    first, end = (int(address, 16) for address in found.split()[0].split("-"))
-    return first, end - first
+class Copy:
+    """A `Reader` that runs a patch in a page of this process."""
 
+    def __init__(self, patch: bytes, original: int, entry: int) -> None:
+        self._page = mmap.mmap(-1, mmap.PAGESIZE, flags=mmap.MAP_PRIVATE)
+        self._page.write(patch)
+        # Its jump back into the vDSO is relative, so the copy gets an absolute one: jmp *0(%rip).
+        self._page.seek(original)
+        self._page.write(b"\xff\x25\0\0\0\0" + bytes(ctypes.cast(_libc.clock_gettime, ctypes.c_void_p)))
+        address = ctypes.addressof(ctypes.c_char.from_buffer(self._page))
+        if _libc.mprotect(ctypes.c_void_p(address), mmap.PAGESIZE, mmap.PROT_READ | mmap.PROT_EXEC):
+            raise PermissionError("the agent may not make memory executable")
+        self._clock_gettime = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, ctypes.c_void_p)(address + entry)
 
-def image_of(process: int) -> bytes | None:
-    """Its vDSO, None where there is none to be read."""
-    try:
-        first, length = place_of(process)
-        with open(f"/proc/{process}/mem", "rb", buffering=0) as memory:
-            return os.pread(memory.fileno(), length, first) or None
-    except (OSError, StopIteration):
-        return None
+    def __call__(self, clock: int) -> int:
+        self._clock_gettime(clock, _told)
+        return _told[0] * 1_000_000_000 + _told[1]
 
 
 def main() -> None:
     """A line in, a line out, to the end of the input."""
-    address, _ = place_of(os.getpid())
-    memory = os.open("/proc/self/mem", os.O_WRONLY)
-
-    def through(image: bytes) -> Look:
-        os.pwrite(memory, image, address)
-        return look()
-
+    original, entry = map(int, sys.argv[1:])
     print("ready", flush=True)
     for line in sys.stdin:
-        images = {process: image for process in json.loads(line) if (image := image_of(process))}
-        first = {process: through(image) for process, image in images.items()}
-        select.select([], [], [], LOOK_S)  # Not sleep(), which waits until a time by the clock looked at.
-        told = {process: seen(first[process], through(image)) for process, image in images.items()}
+        readers: dict[str, Reader] = {
+            process: Copy(bytes.fromhex(patch), original, entry) if patch else time.clock_gettime_ns
+            for process, patch in json.loads(line).items()
+        }
+        first = {process: look(read) for process, read in readers.items()}
+        time.sleep(LOOK_S)
+        told = {process: seen(first[process], look(read)) for process, read in readers.items()}
         print(json.dumps(told), flush=True)
 
 

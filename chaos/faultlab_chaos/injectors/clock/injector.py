@@ -8,7 +8,7 @@ import logging
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import ClassVar, Final, Protocol
+from typing import ClassVar, Final, NamedTuple, Protocol
 
 import msgspec
 
@@ -18,7 +18,7 @@ from faultlab_chaos.contract.wire import ClockInjection, InjectionState, PodRef
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, KernelRefused, RequestRefused
 from faultlab_chaos.injectors.clock import shifting
 from faultlab_chaos.injectors.clock.looking import Clocks, Glass
-from faultlab_chaos.injectors.clock.shifting import Note
+from faultlab_chaos.injectors.clock.note import Note, digest
 from faultlab_chaos.injectors.clock.trials import TRIALS
 from faultlab_chaos.injectors.contract import Trial
 from faultlab_chaos.tracing.holds import Holder
@@ -38,13 +38,22 @@ SAME_NS: Final = 10_000
 """A clock that is no further from the true one is the true one, also while that one is being corrected."""
 
 _log = logging.getLogger(__name__)
-_Key = tuple[str, str, PodRef]
+_Key = tuple[bytes, bytes]
+
+
+class _Names(NamedTuple):
+    """What a note has only digests of."""
+
+    injection: str
+    owner: str
+    pod: PodRef
 
 
 @dataclass
 class _Shift:
     """One pod's clocks."""
 
+    names: _Names
     note: Note
     container: Container
     until: int
@@ -56,10 +65,11 @@ class ClockInjector:
 
     trials: ClassVar[dict[str, Trial]] = TRIALS
 
-    def __init__(self, finder: ContainerFinder) -> None:
+    def __init__(self, finder: ContainerFinder, patience_s: float | None = None) -> None:
+        """`patience_s` replaces the short timeouts that keep other faults' leases from running out."""
         self._finder = finder
-        self._holder = Holder()
-        self._glass = Glass()
+        self._holder = Holder(patience_s)
+        self._glass = Glass(patience_s)
         self._shifts: dict[_Key, _Shift] = {}
         self._ended: dict[_Key, _Shift] = {}
         self._adopted = False
@@ -78,8 +88,8 @@ class ClockInjector:
             )
 
     def apply(self, owner: str, wishes: Sequence[ClockInjection]) -> list[InjectionState]:
-        wanted = {(owner, wish.id, pod) for wish in wishes for pod in wish.pods}
-        for key in [key for key in self._shifts if key[0] == owner and key not in wanted]:
+        wanted = {Note.of(owner, wish, pod).key for wish in wishes for pod in wish.pods}
+        for key in [key for key in self._shifts if key[0] == digest(owner) and key not in wanted]:
             self._end(key)
         if wishes:
             self._glass.warm()
@@ -93,11 +103,11 @@ class ClockInjector:
         ended = list(self._ended.values())
         seen = self._look({shift.container for shift in (*shifts, *ended)})
         states = [
-            _state(shift.note, _differs(shift, seen, _as_wished), (shift.until - now) // 1_000_000)
+            _state(shift.names, _differs(shift, seen, _as_wished), (shift.until - now) // 1_000_000)
             for shift in shifts
         ]
-        left = [(shift.note, _differs(shift, seen, _as_true)) for shift in ended]
-        return states + [_state(note, message, 0) for note, message in left if message]
+        left = [(shift.names, _differs(shift, seen, _as_true)) for shift in ended]
+        return states + [_state(names, message, 0) for names, message in left if message]
 
     def tidy(self) -> None:
         """Takes up what stands in the memory of processes, and takes out what has ended there."""
@@ -129,32 +139,37 @@ class ClockInjector:
                 continue
             if found is not None:
                 note, until = found
-                key = (note.owner, note.wish.id, note.wish.pods[0])
-                self._shifts[key] = _Shift(note, container, until)
+                # The real names come with the owner's next renewal.
+                names = _Names(note.target.hex(), "", PodRef("", "", container.container_id))
+                self._shifts[note.key] = _Shift(names, note, container, until)
 
     def _shift(
         self, owner: str, wish: ClockInjection, pod: PodRef, container: Container | ContainerNotFound
     ) -> InjectionState:
         """Begins it or goes on with it."""
-        key = (owner, wish.id, pod)
-        alone = msgspec.structs.replace(wish, pods=(pod,), lease_ms=0)
+        names, note = _Names(wish.id, owner, pod), Note.of(owner, wish, pod, time.monotonic_ns())
+        key = note.key
         shift = self._shifts.get(key)
-        if shift is not None and (shift.container != container or shift.note.wish != alone):
+        if shift is not None and (
+            shift.container != container or shift.note._replace(began=note.began) != note
+        ):
             self._end(key)
             shift = None
         if isinstance(container, ContainerNotFound):
-            return _state(Note(owner, alone, 0), str(container), 0)
+            return _state(names, str(container), 0)
         if shift is None:
-            shift = _Shift(Note(owner, alone, time.monotonic_ns()), container, 0)
+            shift = _Shift(names, note, container, 0)
+        shift.names = names
         until = time.monotonic_ns() + wish.lease_ms * 1_000_000
         try:
             shifting.shift(self._holder, container, shift.note, until)
         except ChaosError as error:
-            return _state(shift.note, str(error), 0)
+            return _state(shift.names, str(error), 0)
         shift.until = until
         self._shifts[key] = shift
-        self._ended.pop(key, None)
-        return _state(shift.note, "", wish.lease_ms)
+        # From now on its clocks say nothing about faults that have ended.
+        self._ended = {k: old for k, old in self._ended.items() if k != key and old.container != container}
+        return _state(shift.names, "", wish.lease_ms)
 
     def _end(self, key: _Key) -> None:
         """At once; a process that cannot be stopped keeps code that does nothing any more."""
@@ -164,7 +179,7 @@ class ClockInjector:
         try:
             shifting.end(self._holder, shift.container, shift.note)
         except ChaosError as error:
-            _log.info("clocks of pod %s: %s", key[2].name, error)
+            _log.info("clocks of pod %s: %s", shift.names.pod.name, error)
         shift.until = time.monotonic_ns()
         self._ended[key] = shift
 
@@ -191,22 +206,21 @@ def _differs(shift: _Shift, seen: dict[Container, Clocks | str], difference: Dif
 
 
 def _as_wished(note: Note, clocks: Clocks) -> str:
-    wish = note.wish
-    jump_ns = wish.jump_ms * 1_000_000
-    moved_ns = jump_ns + (time.monotonic_ns() - note.began) * wish.drift_ppm // 1_000_000
-    near_ppm = max(NEAR_PPM, abs(wish.drift_ppm) // 20)
-    if wish.wall and abs(clocks.wall.shift_ns - moved_ns) > NEAR_NS:
+    jump_ns = note.jump_ms * 1_000_000
+    moved_ns = jump_ns + (time.monotonic_ns() - note.began) * note.drift_ppm // 1_000_000
+    near_ppm = max(NEAR_PPM, abs(note.drift_ppm) // 20)
+    if note.wall and abs(clocks.wall.shift_ns - moved_ns) > NEAR_NS:
         return f"its wall clock is {_seconds(clocks.wall.shift_ns)} ahead, and not {_seconds(moved_ns)}"
-    if wish.monotonic and jump_ns and clocks.monotonic.shift_ns < jump_ns - NEAR_NS:
+    if note.monotonic and jump_ns and clocks.monotonic.shift_ns < jump_ns - NEAR_NS:
         return f"its monotonic clock is {_seconds(clocks.monotonic.shift_ns)} ahead, not {_seconds(jump_ns)}"
     for name, concerned, seen in (
-        ("wall", wish.wall, clocks.wall),
-        ("monotonic", wish.monotonic, clocks.monotonic),
+        ("wall", note.wall, clocks.wall),
+        ("monotonic", note.monotonic, clocks.monotonic),
     ):
         if concerned and abs(seen.shift_ns) <= SAME_NS:
             return f"its {name} clock tells the true time"
-        if concerned and abs(seen.ppm - wish.drift_ppm) > near_ppm:
-            return f"its {name} clock runs {seen.ppm} ppm faster, and not {wish.drift_ppm}"
+        if concerned and abs(seen.ppm - note.drift_ppm) > near_ppm:
+            return f"its {name} clock runs {seen.ppm} ppm faster, and not {note.drift_ppm}"
     return ""
 
 
@@ -234,5 +248,5 @@ def _alone(pod: PodRef) -> PodRef:
     return msgspec.structs.replace(pod, uid="")
 
 
-def _state(note: Note, message: str, lease_ms: int) -> InjectionState:
-    return InjectionState(note.wish.id, note.owner, note.wish.pods[0], not message, message, lease_ms)
+def _state(names: _Names, message: str, lease_ms: int) -> InjectionState:
+    return InjectionState(*names, not message, message, lease_ms)

@@ -4,24 +4,29 @@ The container stands still for the milliseconds in which code is written; to go 
 it, takes no more than a few bytes in memory.
 """
 
-import os
 import time
-from collections.abc import Sequence
-from functools import cache
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-import msgspec
-
 from faultlab_chaos.agent.containers import Container
-from faultlab_chaos.contract.wire import ClockInjection
 from faultlab_chaos.errors import KernelRefused
-from faultlab_chaos.injectors.clock.detour import CLOCKS, MONOTONIC, WALL, Detour, Settings
-from faultlab_chaos.tracing.holds import Holder
+from faultlab_chaos.injectors.clock.detour import (
+    CLOCKS,
+    MONOTONIC,
+    PATCH_BYTES,
+    WALL,
+    Settings,
+    clock_update,
+    deadline_update,
+)
+from faultlab_chaos.injectors.clock.note import Note
+from faultlab_chaos.injectors.clock.placement import Patch, allocate, detour, installed
+from faultlab_chaos.tracing import memory
+from faultlab_chaos.tracing.holds import Hold, Holder, state_of
 from faultlab_chaos.tracing.vdso import Vdso, vdso_of
 from faultlab_chaos.tracing.worker import tree_of
 
-MACHINE: Final = "x86_64"
 TRIES: Final = 5
 """A thread may just be reading a clock as all are stopped."""
 SOON_NS: Final = 5_000_000
@@ -32,35 +37,16 @@ CORRECTED_NS: Final = 1_000_000
 """How far the true wall clock was corrected at least before a shifted one is."""
 
 
-class Note(msgspec.Struct, frozen=True):
-    """What is kept beside the code: a later agent knows by it whose shift it is."""
-
-    owner: str
-    wish: ClockInjection
-    """With one pod, and a lease of 0."""
-    began: int
-    """By the monotonic clock, in ns."""
-
-
 class _Reading(KernelRefused):
     """A thread is just reading the clock that is to be changed."""
 
 
-@cache
-def detour() -> Detour:
-    """Of this node. Raises KernelRefused where clocks cannot be shifted."""
-    machine = os.uname().machine
-    if machine != MACHINE:
-        raise KernelRefused(f"clocks can be shifted on {MACHINE} alone so far, and this node is {machine}")
-    return Detour(vdso_of(os.getpid()).image)
-
-
 def note_of(process: int) -> tuple[Note, int] | None:
     """What shifts the clocks of this process now, and until when. Raises KernelRefused."""
-    found = detour().found(vdso_of(process).image)
-    if found is None or found[0].until <= time.monotonic_ns():
+    patch = installed(vdso_of(process))
+    if patch is None or patch.note is None or patch.settings.until <= time.monotonic_ns():
         return None
-    return msgspec.json.decode(found[1], type=Note), found[0].until
+    return patch.note, patch.settings.until
 
 
 def shift(holder: Holder, container: Container, note: Note, until: int) -> None:
@@ -72,9 +58,9 @@ def shift(holder: Holder, container: Container, note: Note, until: int) -> None:
         if not _go_on(container, note, until):
             return
         try:
-            with holder.still(container):
+            with holder.still(container) as hold:
                 for vdso in _go_on(container, note, until):
-                    _write(vdso, note, until)
+                    _write(hold, vdso, note, until)
             return
         except _Reading:
             if not left:
@@ -88,87 +74,83 @@ def end(holder: Holder, container: Container, note: Note) -> None:
 
     Raises KernelRefused where the code could not be taken out; it does nothing any more.
     """
+    if _expire(container, note):
+        # Only the jumps are removed: a thread may still return into the code from a signal handler.
+        with holder.still(container) as hold:
+            for vdso in _expire(container, note):
+                hold.write(vdso.process, {vdso.address + at: code for at, code in detour().originals.items()})
+
+
+def _expire(container: Container, note: Note) -> list[Vdso]:
+    """Moves the deadline to now; returns the processes that no longer need the detour."""
     done = []
-    for vdso, settings, written in _shifted(container):
-        if written != msgspec.json.encode(note):
+    for vdso, patch in _patches(container):
+        if patch is None or patch.note != note:
             continue
-        now = time.monotonic_ns()
+        settings, now = patch.settings, time.monotonic_ns()
         if settings.until > now + SOON_NS:
             settings = settings.lasting(now + SOON_NS)
-            vdso.write(*detour().ending(settings))
+            memory.write(vdso.process, *deadline_update(patch.address, settings))
         if not settings.left:
             done.append(vdso)
-    if done:
-        # What a thread may come back to from a signal stays where it is: nothing leads there any more.
-        with holder.still(container):
-            for vdso in done:
-                for entry in detour().entries:
-                    vdso.write(entry, detour().begins(entry))
+    return done
 
 
-def _shifted(container: Container) -> list[tuple[Vdso, Settings, bytes]]:
-    found = []
-    for vdso in _vdsos(container):
-        there = detour().found(vdso.image)
-        if there is not None:
-            found.append((vdso, *there))
-    return found
-
-
-def _vdsos(container: Container) -> Sequence[Vdso]:
+def _patches(container: Container) -> Iterator[tuple[Vdso, Patch | None]]:
     """Of all processes but those that have just ended."""
-    found = []
     for process in tree_of(container.pid):
+        vdso = None
         try:
-            found.append(vdso_of(process))
+            vdso = vdso_of(process)
+            yield vdso, installed(vdso)
         except KernelRefused:
-            if process == container.pid:
+            if process == container.pid or (vdso is not None and state_of(process) not in ("", "Z")):
                 raise
-    return found
 
 
 def _go_on(container: Container, note: Note, until: int) -> list[Vdso]:
-    """Lets the shift go on where it is; the others are returned."""
-    others, written = [], msgspec.json.encode(note)
-    now = time.monotonic_ns()
-    for vdso in _vdsos(container):
-        found = detour().found(vdso.image)
-        if found is None or found[0].until <= now + SOON_NS:
+    """Renews the shift in the processes that have it, and returns the others."""
+    others = []
+    for vdso, patch in _patches(container):
+        if patch is None or patch.settings.until <= time.monotonic_ns() + SOON_NS:
             others.append(vdso)
-        elif found[1] == written:
-            vdso.write(*detour().ending(found[0].lasting(until)))
-            _correct(vdso, note, found[0])
+        elif patch.note == note:
+            memory.write(vdso.process, *deadline_update(patch.address, patch.settings.lasting(until)))
+            _correct(vdso.process, note, patch)
         else:
-            raise KernelRefused("another fault has shifted its clock, and no process has two")
+            raise KernelRefused("another fault has shifted its clock, and a process can only have one")
     return others
 
 
-def _correct(vdso: Vdso, note: Note, settings: Settings) -> None:
-    """What a time service does to the true wall clock is done to a shifted one: it stays as wrong as it was
-    to be. One that stands still does so."""
-    if not note.wish.wall or note.wish.drift_ppm == STANDS_STILL_PPM:
+def _correct(process: int, note: Note, patch: Patch) -> None:
+    """Applies a time service's corrections to a shifted wall clock too, unless that is frozen."""
+    if not note.wall or note.drift_ppm == STANDS_STILL_PPM:
         return
-    shown = _settings(note, settings.began, 0).shown
-    if abs(shown[time.CLOCK_REALTIME] - settings.shown[time.CLOCK_REALTIME]) > CORRECTED_NS:
+    shown = _settings(note, patch.settings.began, 0).shown
+    if abs(shown[time.CLOCK_REALTIME] - patch.settings.shown[time.CLOCK_REALTIME]) > CORRECTED_NS:
         for clock in WALL:
-            vdso.write(*detour().telling(clock, shown[clock]))
+            memory.write(process, *clock_update(patch.address, clock, shown[clock]))
 
 
-def _write(vdso: Vdso, note: Note, until: int) -> None:
-    """Into a process that stands still."""
-    found = detour().found(vdso.image)
+def _write(hold: Hold, vdso: Vdso, note: Note, until: int) -> None:
+    """Into a stopped process."""
+    patch = installed(vdso)
     for thread in Path(f"/proc/{vdso.process}/task").iterdir():
-        at = _place_of(thread) - vdso.address
-        if detour().is_between(at) or (found is not None and 0 <= at < len(vdso.image)):
+        at = _place_of(thread)
+        in_detour = patch is not None and (
+            0 <= at - vdso.address < len(vdso.image) or 0 <= at - patch.address < PATCH_BYTES
+        )
+        if in_detour or detour().is_between(at - vdso.address):
             raise _Reading(f"process {vdso.process} reads its clock all the time")
+    address = allocate(hold, vdso) if patch is None else patch.address
     now = time.monotonic_ns()
-    ahead = 0 if found is None else found[0].ahead(now)
-    if note.wish.monotonic and (found is None or found[1] != msgspec.json.encode(note)):
-        ahead += note.wish.jump_ms * 1_000_000
-    settings = _settings(note, now, ahead).lasting(until)
-    vdso.write(detour().place, detour().code(settings, msgspec.json.encode(note)))
-    for entry, jump in detour().entries.items():
-        vdso.write(entry, jump)
+    if until <= now:
+        raise KernelRefused("the lease ran out before the clock was shifted")
+    ahead = 0 if patch is None else patch.settings.ahead(now)
+    if note.monotonic and (patch is None or patch.note != note):
+        ahead += note.jump_ms * 1_000_000
+    writes = detour().writes(address - vdso.address, _settings(note, now, ahead).lasting(until), note)
+    hold.write(vdso.process, {vdso.address + at: content for at, content in writes.items()})
 
 
 def _place_of(thread: Path) -> int:
@@ -176,9 +158,9 @@ def _place_of(thread: Path) -> int:
     try:
         said = (thread / "syscall").read_text().split()
     except OSError as error:
-        raise KernelRefused(f"where thread {thread.name} is: {error.strerror}") from error
+        raise KernelRefused(f"cannot find out where thread {thread.name} is: {error.strerror}") from error
     if said[0] == "running":
-        raise _Reading(f"thread {thread.name} runs")
+        raise _Reading(f"thread {thread.name} is still running")
     return int(said[-1], 16)
 
 
@@ -187,13 +169,12 @@ def _settings(note: Note, now: int, ahead: int) -> Settings:
 
     All processes of a container have one wall clock, however late they were started.
     """
-    wish = note.wish
-    rate = wish.drift_ppm * RATE_1 // 1_000_000
-    moved = wish.jump_ms * 1_000_000 + ((now - note.began) * rate >> 32)
+    rate = note.drift_ppm * RATE_1 // 1_000_000
+    moved = note.jump_ms * 1_000_000 + ((now - note.began) * rate >> 32)
     shown = [0] * CLOCKS
-    for clock in WALL if wish.wall else ():
+    for clock in WALL if note.wall else ():
         shown[clock] = now + _from_monotonic(clock) + moved
-    for clock in MONOTONIC if wish.monotonic else ():
+    for clock in MONOTONIC if note.monotonic else ():
         shown[clock] = now + _from_monotonic(clock) + ahead
     return Settings(tuple(shown), now, rate, 0, ahead)
 

@@ -1,46 +1,28 @@
-"""What a node must be able to do for it."""
+"""Finds out whether this node can shift clocks, by shifting one."""
 
-import subprocess
-import sys
-import time
+from contextlib import closing
 from typing import Final
 
-from faultlab_chaos.agent.containers import Container
-from faultlab_chaos.contract.wire import ClockInjection, PodRef
+from faultlab_chaos.contract.wire import ClockInjection
 from faultlab_chaos.errors import KernelRefused
-from faultlab_chaos.injectors.clock import shifting
-from faultlab_chaos.injectors.clock.looking import Glass
-from faultlab_chaos.injectors.clock.shifting import Note
 from faultlab_chaos.injectors.contract import Trial
-from faultlab_chaos.tracing.holds import Holder
-from faultlab_chaos.tracing.worker import started_ticks
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, injected, running_subject
 
-_HOUR_MS: Final = 3_600_000
-_LASTS_NS: Final = 10_000_000_000
-"""Longer than a busy machine takes to look; the child is killed before."""
+_HOUR_S: Final = 3600
 
 
 def _clock() -> None:
-    """Shifts a process that waits for input by an hour."""
-    shifting.detour()
-    note = Note(
-        "trial", ClockInjection("trial", 0, (PodRef("", "", ""),), jump_ms=_HOUR_MS), time.monotonic_ns()
-    )
-    holder, glass = Holder(), Glass()
-    waits = [sys.executable, "-ISc", "print(flush=True); input()"]
-    with subprocess.Popen(waits, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
-        try:
-            assert child.stdout is not None
-            child.stdout.readline()
-            container = Container("trial", child.pid, started_ticks(child.pid))
-            shifting.shift(holder, container, note, time.monotonic_ns() + _LASTS_NS)
-            seen_ms = glass.look([child.pid])[child.pid].wall.shift_ns // 1_000_000
-            if abs(seen_ms - _HOUR_MS) > 1:
-                raise KernelRefused(f"a clock that was to be an hour ahead was so by {seen_ms} ms")
-        finally:
-            glass.close()
-            holder.close()
-            child.kill()
+    from faultlab_chaos.injectors.clock.injector import ClockInjector  # It imports TRIALS.
+
+    with running_subject() as subject, closing(ClockInjector(subject, PATIENCE_S)) as injector:
+        with injected(injector, ClockInjection(NAME, LEASE_MS, (POD,), jump_ms=_HOUR_S * 1000)):
+            _expect(subject.clock_offset_s(), _HOUR_S)
+        _expect(subject.clock_offset_s(), 0)
 
 
-TRIALS: Final = {"clock": Trial("clocks of running processes are shifted", _clock)}
+def _expect(offset_s: float, expected_s: int) -> None:
+    if abs(offset_s - expected_s) > PATIENCE_S:
+        raise KernelRefused(f"the test process's clock was {offset_s:.0f} s ahead: expected {expected_s} s")
+
+
+TRIALS: Final = {"clock": Trial("ClockFault: shift the clocks of running processes", _clock)}

@@ -3,15 +3,22 @@
 Whether a module's file exists says little: it may be built in, forbidden, or not loadable from here.
 """
 
+import select
+import socket
 from collections.abc import Callable
+from contextlib import closing
 from typing import Final
 
-from faultlab_chaos.agent.namespaces import NetworkNamespace
-from faultlab_chaos.errors import ChaosError
-from faultlab_chaos.injectors import nftables
+from pyroute2 import IPRoute
+
+from faultlab_chaos.agent.namespaces import NetworkNamespace, leave_for_new_network
+from faultlab_chaos.contract.wire import Deafness, PartitionInjection
+from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.contract import Trial
-from faultlab_chaos.injectors.nftables import IPV4, IPV6, Family
-from faultlab_chaos.injectors.partition.tables import Label, Partitions
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, injected, running_subject
+
+_LOOPBACK_INDEX: Final = 1
+_IFA_F_NODAD: Final = 2
 
 
 def _setns() -> None:
@@ -19,25 +26,38 @@ def _setns() -> None:
         here.run(lambda: None)
 
 
-def _drops(family: Family, source: str) -> Callable[[], None]:
+def _drops(source: str) -> Callable[[], None]:
+    ipv6 = ":" in source
+    deafness = Deafness(POD, (), (source,)) if ipv6 else Deafness(POD, (source,))
+
     def attempt() -> None:
-        with nftables.kernel() as kernel:
-            partitions = Partitions(kernel)
-            label = Label("capabilities", "try", "", "")
-            partitions.cut("faultlab-try", label, [source], 60_000)
-            partitions.cut("faultlab-try", label, [source], 60_000, standing=[family])
-            if not any(cut.remaining_ms > 0 for cut in partitions.read()):
-                raise ChaosError("a set element with a timeout was taken but does not stand")
+        from faultlab_chaos.injectors.partition.injector import PartitionInjector  # It imports TRIALS.
+
+        leave_for_new_network()
+        with IPRoute() as route:
+            route.link("set", index=_LOOPBACK_INDEX, state="up")
+            prefix = 128 if ipv6 else 32
+            route.addr("add", index=_LOOPBACK_INDEX, address=source, prefixlen=prefix, flags=_IFA_F_NODAD)
+        with (
+            running_subject() as subject,
+            socket.socket(socket.AF_INET6 if ipv6 else socket.AF_INET, socket.SOCK_DGRAM) as probe,
+            closing(PartitionInjector(subject)) as injector,
+        ):
+            probe.bind((source, 0))
+            leave_for_new_network()  # The injector refuses to cut an address of its own network.
+            with injected(injector, PartitionInjection(NAME, LEASE_MS, (deafness,))):
+                probe.sendto(b"cut", probe.getsockname())
+            probe.sendto(b"healed", probe.getsockname())
+            if not select.select([probe], [], [], PATIENCE_S)[0]:
+                raise KernelRefused("no packet arrived after the partition was healed")
+            if probe.recv(16) != b"healed":
+                raise KernelRefused("the kernel accepted the partition, but a packet got through")
 
     return attempt
 
 
 TRIALS: Final = {
-    "setns": Trial("network namespaces of pods are entered", _setns),
-    "nftables": Trial(
-        "NetworkPartition: drop by source, with timeouts in the kernel", _drops(IPV4, "192.0.2.1")
-    ),
-    "nftables-ipv6": Trial(
-        "NetworkPartition: the same for pods with IPv6 addresses", _drops(IPV6, "2001:db8::1")
-    ),
+    "setns": Trial("enter the network namespaces of pods", _setns),
+    "nftables": Trial("NetworkPartition: drop by source, with timeouts in the kernel", _drops("192.0.2.1")),
+    "nftables-ipv6": Trial("NetworkPartition: the same for pods with IPv6 addresses", _drops("2001:db8::1")),
 }

@@ -50,9 +50,11 @@ class ProcessInjector:
 
     trials: ClassVar[dict[str, Trial]] = TRIALS
 
-    def __init__(self, finder: ContainerFinder) -> None:
+    def __init__(self, finder: ContainerFinder, patience_s: float | None = None) -> None:
+        """`patience_s` replaces the short timeouts that keep other faults' leases from running out."""
         self._finder = finder
-        self._holder = Holder()
+        self._holder = Holder(patience_s)
+        self._gone_s = patience_s or GONE_S
         self._held: dict[tuple[str, str, PodRef], _Held] = {}
         self._unseen: dict[tuple[str, str, PodRef], Hold] = {}
         """Killed containers whose runtime has not learned of it."""
@@ -89,11 +91,12 @@ class ProcessInjector:
                 continue
             held.hold.hear()
             message = ""
-            if held.wish.mark and not held.hold.marked:
+            if held.wish.mark and not held.hold.marked_unix_ns:
                 message = "nobody has come to the mark yet"
             elif state_of(held.hold.container.pid) != "t":
                 message = f"process {held.hold.container.pid} runs"
-            states.append(_state(held.wish, held.owner, held.pod, message, left_ms))
+            state = _state(held.wish, held.owner, held.pod, message, left_ms)
+            states.append(msgspec.structs.replace(state, marked_unix_ns=held.hold.marked_unix_ns))
         return states
 
     def tidy(self) -> None:
@@ -152,7 +155,7 @@ class ProcessInjector:
                 self._unseen[key] = self._holder.keep_end(container, wish.lease_ms)
             except ChaosError as error:
                 return _state(wish, owner, pod, str(error), 0)
-        return _state(wish, owner, pod, _end(container.pid, wish.signal, pod), wish.lease_ms)
+        return _state(wish, owner, pod, _end(container.pid, wish.signal, pod, self._gone_s), wish.lease_ms)
 
 
 def _alone(pod: PodRef) -> PodRef:
@@ -160,14 +163,14 @@ def _alone(pod: PodRef) -> PodRef:
     return msgspec.structs.replace(pod, uid="")
 
 
-def _end(process: int, number: int, pod: PodRef) -> str:
+def _end(process: int, number: int, pod: PodRef, patience_s: float) -> str:
     """Sends the signal; says so if the process lives on."""
     try:
         os.kill(process, number)
     except ProcessLookupError:
         return ""
     _log.info("signal %d to process %d of pod %s", number, process, pod.name)
-    deadline = time.monotonic() + GONE_S
+    deadline = time.monotonic() + patience_s
     while state_of(process) not in ENDED and time.monotonic() < deadline:
         time.sleep(0.005)
     return "" if state_of(process) in ENDED else f"process {process} lives on"

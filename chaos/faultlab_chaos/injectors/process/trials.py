@@ -1,29 +1,23 @@
-"""What a node must be able to do for it."""
+"""Finds out whether this node can pause and kill processes, by doing both."""
 
-import subprocess
-import sys
+from contextlib import closing
 from typing import Final
 
-from faultlab_chaos.agent.containers import Container
-from faultlab_chaos.errors import KernelRefused
+from faultlab_chaos.contract.wire import ProcessInjection
 from faultlab_chaos.injectors.contract import Trial
-from faultlab_chaos.tracing.holds import Holder, state_of
-from faultlab_chaos.tracing.worker import started_ticks
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, injected, running_subject
 
 
 def _ptrace() -> None:
-    """Holds a process that waits for input."""
-    with subprocess.Popen([sys.executable, "-ISc", "input()"], stdin=subprocess.PIPE) as child:
-        holder = Holder()
-        try:
-            hold = holder.hold(Container("trial", child.pid, started_ticks(child.pid)), 1000)
-            held = state_of(child.pid) == "t"
-            hold.end()
-            if not held:
-                raise KernelRefused("a process that was to stand still went on")
-        finally:
-            holder.close()
-            child.kill()
+    from faultlab_chaos.injectors.process.injector import ProcessInjector  # It imports TRIALS.
+
+    with running_subject() as subject, closing(ProcessInjector(subject, PATIENCE_S)) as injector:
+        pause = ProcessInjection(NAME, LEASE_MS, held=(POD,))
+        kill = ProcessInjection(NAME, LEASE_MS, killed=(POD,), unseen=True)
+        for wish in (pause, kill):
+            subject.clock_offset_s()  # It answers only while it runs.
+            with injected(injector, wish):
+                pass
 
 
-TRIALS: Final = {"ptrace": Trial("processes are held where they are", _ptrace)}
+TRIALS: Final = {"ptrace": Trial("ProcessFault: pause and kill processes", _ptrace)}

@@ -1,0 +1,50 @@
+"""The note stored next to the detour, from which a later agent learns whose shift it is. Pure."""
+
+import hashlib
+import struct
+from typing import Final, NamedTuple
+
+import msgspec
+
+from faultlab_chaos.contract.wire import ClockInjection, PodRef
+
+_FORMAT: Final = struct.Struct("<2s8s8sqi??q")
+_MAGIC: Final = b"\xff\xff"
+"""Earlier versions stored the length of a JSON note here, which was never this large."""
+NOTE_BYTES: Final = _FORMAT.size
+
+
+class Note(NamedTuple):
+    """Names are stored as digests, so the size does not depend on them."""
+
+    owner: bytes
+    target: bytes
+    """Digest of the injection's id and the pod."""
+    jump_ms: int
+    drift_ppm: int
+    wall: bool
+    monotonic: bool
+    began: int
+    """By the monotonic clock, in ns."""
+
+    @classmethod
+    def of(cls, owner: str, wish: ClockInjection, pod: PodRef, began: int = 0) -> "Note":
+        target = digest(wish.id, pod.namespace, pod.name, pod.container_id)
+        return cls(digest(owner), target, wish.jump_ms, wish.drift_ppm, wish.wall, wish.monotonic, began)
+
+    @classmethod
+    def decode(cls, stored: bytes) -> "Note | None":
+        """None for a note in another version's format."""
+        magic, *fields = _FORMAT.unpack(stored)
+        return cls(*fields) if magic == _MAGIC else None
+
+    def encode(self) -> bytes:
+        return _FORMAT.pack(_MAGIC, *self)
+
+    @property
+    def key(self) -> tuple[bytes, bytes]:
+        return self.owner, self.target
+
+
+def digest(*names: str) -> bytes:
+    return hashlib.sha256(msgspec.json.encode(names)).digest()[:8]

@@ -1,0 +1,95 @@
+"""Finds the detour in a process, or makes room for it.
+
+It goes into the vDSO's tail if it fits and the agent may write there. Otherwise the tracer maps two pages:
+the settings end the first, which is writable, and the code begins the second. Either way a renewal needs no
+tracer and does not stop the process.
+"""
+
+import itertools
+import os
+from collections.abc import Sequence
+from functools import cache
+from mmap import PAGESIZE
+from typing import Final, NamedTuple
+
+from faultlab_chaos.errors import KernelRefused
+from faultlab_chaos.injectors.clock.detour import PATCH_BYTES, SETTINGS_BYTES, Detour, Settings, decode
+from faultlab_chaos.injectors.clock.note import Note
+from faultlab_chaos.tracing import memory
+from faultlab_chaos.tracing.holds import Hold
+from faultlab_chaos.tracing.memory import Region
+from faultlab_chaos.tracing.vdso import Vdso, is_writable, section_headers, vdso_of
+
+MACHINE: Final = "x86_64"
+_REACH: Final = 2**31 - 2**20
+"""How far a relative jump goes, less a margin for the sizes of the vDSO and the detour."""
+_USER_SPACE_END: Final = 2**47 - PAGESIZE
+
+
+class Patch(NamedTuple):
+    """The detour as it is in one process."""
+
+    address: int
+    content: bytes
+    settings: Settings
+    note: Note | None
+
+
+@cache
+def detour() -> Detour:
+    """For this node's kernel. Raises KernelRefused where clocks cannot be shifted."""
+    machine = os.uname().machine
+    if machine != MACHINE:
+        raise KernelRefused(f"clocks can only be shifted on {MACHINE}, and this node is {machine}")
+    return Detour(vdso_of(os.getpid()).image)
+
+
+def installed(vdso: Vdso) -> Patch | None:
+    """The detour that its clock_gettime jumps to, if any. Raises KernelRefused if that is foreign code."""
+    offset = detour().offset_in(vdso.image)
+    if offset is None:
+        return None
+    patch = _read(vdso, vdso.address + offset)
+    if patch is None:
+        raise KernelRefused("another program has changed its vDSO: restart the container")
+    return patch
+
+
+def allocate(hold: Hold, vdso: Vdso) -> int:
+    """An address for the detour in a stopped process. Raises KernelRefused."""
+    tail = detour().tail
+    if tail is not None and is_writable():
+        return vdso.address + tail
+    regions = memory.regions(vdso.process)
+    # Pages are never unmapped, since a signal handler may return into them; later faults reuse them.
+    for data, code in itertools.pairwise(regions):
+        adjacent = data.end == code.start and (data.permissions, code.permissions) == ("rw-p", "r-xp")
+        near = abs(code.start - vdso.address) < _REACH
+        if adjacent and near and not code.name and (patch := _read(vdso, code.start - SETTINGS_BYTES)):
+            return patch.address
+    address = free_address(regions, vdso.address)
+    hold.map_pages(vdso.process, address, scratch=vdso.address + section_headers(vdso.image))
+    return address + PAGESIZE - SETTINGS_BYTES
+
+
+def free_address(regions: Sequence[Region], near: int) -> int:
+    """Two unmapped pages within a jump of `near`, out of the way of a growing heap or stack.
+
+    Raises KernelRefused if there are none.
+    """
+    limits = [min(region.start, _USER_SPACE_END) for region in regions[1:]] + [_USER_SPACE_END]
+    candidates = [
+        region.end
+        for region, limit in zip(regions, limits, strict=False)
+        if limit - region.end >= 2 * PAGESIZE and region.name != "[heap]" and abs(region.end - near) < _REACH
+    ]
+    if not candidates:
+        raise KernelRefused("the process has no free addresses within 2 GiB of its vDSO")
+    return min(candidates, key=lambda address: abs(address - near))
+
+
+def _read(vdso: Vdso, address: int) -> Patch | None:
+    content = memory.read(vdso.process, address, PATCH_BYTES)
+    if not content.startswith(detour().code(address - vdso.address), SETTINGS_BYTES):
+        return None
+    return Patch(address, content, *decode(content))
