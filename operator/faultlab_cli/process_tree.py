@@ -1,0 +1,66 @@
+"""The descendants of this process, including those whose parent has exited."""
+
+import ctypes
+import os
+import sys
+from contextlib import suppress
+from typing import Final
+
+import psutil
+
+HAS_SUBREAPER: Final = sys.platform == "linux"
+_PR_SET_CHILD_SUBREAPER: Final = 36
+
+
+def become_subreaper() -> None:
+    """Makes Linux hand orphaned descendants to this process instead of init. Raises OSError."""
+    if ctypes.CDLL(None, use_errno=True).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0):
+        number = ctypes.get_errno()
+        raise OSError(number, f"prctl(PR_SET_CHILD_SUBREAPER): {os.strerror(number)}")
+
+
+class ProcessTree:
+    """Everything that this process starts from now on.
+
+    A subreaper sees all of it. Any other process sees an orphan only if `alive` was called while the
+    orphan's parent still ran.
+    """
+
+    def __init__(self) -> None:
+        # A shell that execs us may leave us children of its own, such as the `tee` of its log.
+        self._inherited = set(psutil.Process().children())
+        self._known: list[psutil.Process] = []
+
+    def alive(self) -> list[psutil.Process]:
+        """Parents come first, so that a script is signalled before it can go on to its next line."""
+        children = [child for child in psutil.Process().children() if child not in self._inherited]
+        found: dict[psutil.Process, None] = {}
+        for root in (*children, *self._known):
+            if root not in found:
+                with suppress(psutil.Error):
+                    found |= dict.fromkeys([root, *root.children(recursive=True)])
+        self._known = [process for process in found if _runs(process)]
+        return self._known
+
+    def terminate(self) -> None:
+        """Sends SIGTERM to each process that we may signal."""
+        for process in self.alive():
+            with suppress(psutil.Error):
+                process.terminate()
+
+    def kill(self) -> None:
+        """Sends SIGKILL likewise. A process may fork meanwhile, so repeat this until none is alive."""
+        for process in self.alive():
+            with suppress(psutil.Error):
+                process.kill()
+
+
+def _runs(process: psutil.Process) -> bool:
+    try:
+        # A process whose main thread has exited looks like a zombie while its other threads work.
+        zombie = process.status() == psutil.STATUS_ZOMBIE and process.num_threads() <= 1
+        return bool(process.is_running()) and not zombie
+    except psutil.AccessDenied:
+        return True
+    except psutil.NoSuchProcess:
+        return False
