@@ -62,7 +62,7 @@ def etcd(folder: Path) -> Iterator[int]:
     client, peer = free_port(), free_port()
     peers, clients = f"http://127.0.0.1:{peer}", f"http://127.0.0.1:{client}"
     command = [
-        program("quay.io/coreos/etcd:v3.6.8", "etcd"), "--log-level", "error",
+        program("quay.io/coreos/etcd:v3.6.17", "etcd"), "--log-level", "error",
         "--data-dir", str(folder / "etcd"),
         "--listen-client-urls", clients, "--advertise-client-urls", clients,
         "--listen-peer-urls", peers,

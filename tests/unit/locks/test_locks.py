@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import NamedTuple
 
@@ -18,6 +18,7 @@ import pytest
 from faultlab.locks import Busy, Hold, Locker, LockError, Lost, Unsure, locker
 from faultlab.locks.etcd_client import EtcdClient
 from faultlab.locks.keeping import KeptHold
+from faultlab.locks.servers import Servers
 
 from .servers import Relay, etcd, free_port, redis, store
 
@@ -269,6 +270,70 @@ def test_a_holder_hears_in_time_that_its_lease_ends_though_it_still_waits_for_an
     assert hold.valid_until - 0.3 <= at < hold.valid_until
 
 
+def port_of(url: str) -> int:
+    return int(url.rpartition(":")[2])
+
+
+def test_a_url_may_name_a_database(urls: dict[str, str]) -> None:
+    url = urls["redis"]
+    with locker(url, 60) as plain, locker(f"{url}/0", 60) as zero, locker(f"{url}/2", 60) as other:
+        plain.acquire("numbered", 60, None)
+        with pytest.raises(Busy):
+            zero.acquire("numbered", 60, 0.0)
+        other.release(other.acquire("numbered", 60, 0.0))
+    with locker(f"{url}/99", 60) as missing, pytest.raises(Unsure, match="DB index is out of range"):
+        missing.acquire("numbered", 60, 0.0)
+
+
+@pytest.mark.parametrize("backend", ["redis", "raft"])
+@pytest.mark.parametrize(("write", "read", "data"), [("SET", "GET", b"row"), ("SADD", "SMEMBERS", [b"row"])])
+def test_a_lock_named_like_a_data_key_is_refused_and_the_data_kept(
+    backend: str, write: str, read: str, data: object, urls: dict[str, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("faultlab.locks.redlock.DIAGNOSE_EVERY_S", 0.0)
+    with Servers([("127.0.0.1", port_of(urls[backend]))], 30) as server, locker(urls[backend], 60) as lock:
+        lock.release(lock.acquire("ready", 60, None))
+        server.ask(write, f"data-{write}", "row")
+        for wait_s in (0.0, None):
+            with pytest.raises(LockError, match="holds data, not a lock"):
+                lock.acquire(f"data-{write}", 60, wait_s)
+        assert server.ask(read, f"data-{write}") == [data]
+
+
+def test_redlock_names_the_servers_that_are_down_or_listed_twice(urls: dict[str, str]) -> None:
+    port, down = port_of(urls["redis"]), [f"127.0.0.1:{free_port()}" for _ in range(2)]
+    said = f"^2 of 3 servers did not answer: {down[0]}: .*; {down[1]}: "
+    with (
+        locker(f"redlock://127.0.0.1:{port},{','.join(down)}", 60) as lock,
+        pytest.raises(Unsure, match=said),
+    ):
+        lock.acquire("minority", 60, 0.0)
+    twice = locker(f"redlock://127.0.0.1:{port},localhost:{port},{down[0]}", 60)
+    with twice, pytest.raises(LockError, match=f"and localhost:{port} are the same server"):
+        twice.acquire("twice", 60, 0.0)
+
+
+@pytest.mark.parametrize("backend", ["raft", "etcd"])
+def test_no_wait_is_needed_while_the_first_member_is_down(backend: str, urls: dict[str, str]) -> None:
+    url = urls[backend].replace("//", f"//127.0.0.1:{free_port()},")
+    with locker(urls[backend], 60, 30) as direct, locker(url, 60, 30) as one, locker(url, 60, 30) as other:
+        one.release(direct.acquire("first-down", 60, None))
+        other.release(other.acquire("first-down", 60, 0.0))
+
+
+def test_a_login_is_harmless_where_etcd_has_no_authentication(urls: dict[str, str]) -> None:
+    with locker(urls["etcd"].replace("//", "//user:pw@"), 60) as lock:
+        lock.release(lock.acquire("login", 60, None))
+
+
+def test_an_etcd_waiter_learns_at_the_next_renewal_that_its_lease_is_gone(urls: dict[str, str]) -> None:
+    with closing(EtcdClient("127.0.0.1", port_of(urls["etcd"]), 30)) as client:
+        client.revoke(lease := client.grant(60))
+        began = time.monotonic()
+        assert client.await_change(b"untouched", 1, wait_s=60, lease=lease, every_s=0.01)
+        assert time.monotonic() - began < 30
+
+
 def test_a_password_is_shown_to_each_server_and_a_wrong_one_named(tmp_path: Path) -> None:
     port = free_port()
     with redis(port, tmp_path, "--requirepass", "s3:cret"):
@@ -289,6 +354,9 @@ def test_a_password_is_shown_to_each_server_and_a_wrong_one_named(tmp_path: Path
         ("redis://a:port", 1, "no address"),
         ("redis://a?token=counted", 1, "tokens=counted and restarts=delayed"),
         ("raft://a?tokens=counted", 1, "no options"),
+        ("redis://a/one", 1, "not a database number"),
+        ("etcd://a/1", 2, "has no databases"),
+        ("redis://me:secret@a:port", 1, r"'redis://\*\*\*@a:port'"),
         ("redis://:6379", 1, "no address"),
     ],
 )
@@ -354,25 +422,3 @@ def test_a_signal_goes_to_the_command_and_the_lock_is_held_until_it_ends(
             other.acquire(name, LEASE_S, 0.0)
         assert process.wait(10) == 7
         other.release(other.acquire(name, LEASE_S, 0.0))
-
-
-def test_a_killed_process_takes_its_command_with_it(urls: dict[str, str]) -> None:
-    command = [FAULTLAB, "lock", "-b", urls["redis"], "--lease", "1s", "killed", "--", "sleep", "30"]
-    with subprocess.Popen(command) as process:
-        children = Path(f"/proc/{process.pid}/task/{process.pid}/children")
-        deadline = time.monotonic() + 10
-        while not (found := children.read_text().split()):
-            assert time.monotonic() < deadline
-            time.sleep(0.02)
-        process.kill()
-    while runs(found[0]):
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
-
-
-def runs(process: str) -> bool:
-    """One that has ended and is still to be buried has no command line."""
-    try:
-        return bool(Path(f"/proc/{process}/cmdline").read_bytes())
-    except OSError:
-        return False

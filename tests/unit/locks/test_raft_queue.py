@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import faultlab.locks.raft as module
-from faultlab.locks import Hold, Lost, Unsure
+from faultlab.locks import Busy, Hold, Lost, Unsure
 from faultlab.locks.raft import RaftLock
 from faultlab.raft.commands import COMMANDS, prepare, prepare_transaction, stamp
 from faultlab.raft.kv import KeyValueStore
@@ -197,3 +197,18 @@ def test_who_waits_has_the_lock_in_the_order_in_which_it_came(monkeypatch: pytes
     assert order == [*range(10), *range(20, 30)]
     assert world.now - began < 3 * LEASE_S, "each of the dead was waited for by itself"
     assert len(world.store) == 0, "something is left of the queue"
+
+
+def test_a_holder_that_died_does_not_block_those_who_do_not_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World(1)
+    monkeypatch.setattr(module, "time", world)
+
+    def work() -> None:
+        Client(world, 0.0).acquire("x", LEASE_S, 0.0)
+        with pytest.raises(Busy):
+            Client(world, 0.0).acquire("x", LEASE_S, 0.0)
+        world.sleep(2 * LEASE_S)
+        Client(world, 0.0).acquire("x", LEASE_S, 0.0)
+
+    world.begin(work)
+    world.run()

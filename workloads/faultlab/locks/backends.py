@@ -1,5 +1,6 @@
 """The table of backends, and the URLs that name them: `redlock://a:6379,b:6379,c:6379?restarts=delayed`."""
 
+import re
 import sys
 from collections.abc import Callable, Mapping
 from typing import Any, Final, NamedTuple
@@ -21,6 +22,8 @@ class Backend(NamedTuple):
     """For how much of a lease one answer is waited for, and a second at most."""
     options: Mapping[str, str] = {}
     """What may follow the addresses after a `?`, and the name by which `make` has it."""
+    has_databases: bool = False
+    """Whether `make` takes `databases`: for each address, the number that follows it as in `HOST/2`."""
 
 
 def _redlock(
@@ -65,8 +68,10 @@ def _raft(addresses: list[tuple[str, int]], timeout_s: float, **login: Any) -> L
 REDIS_OPTIONS: Final = {"tokens=counted": "count", "restarts=delayed": "delayed_restart"}
 
 SCHEMES: Final = {
-    "redis": Backend(_redis, 6379, 0.02, "redis://127.0.0.1", options=REDIS_OPTIONS),
-    "redlock": Backend(_redlock, 6379, 0.05, "redlock://a:6379,b:6379,c:6379", options=REDIS_OPTIONS),
+    "redis": Backend(_redis, 6379, 0.02, "redis://127.0.0.1", options=REDIS_OPTIONS, has_databases=True),
+    "redlock": Backend(
+        _redlock, 6379, 0.05, "redlock://a:6379,b:6379,c:6379", options=REDIS_OPTIONS, has_databases=True
+    ),
     "etcd": Backend(_etcd, 2379, 2.0, "etcd://127.0.0.1:2379", patience=0.5),
     "raft": Backend(_raft, 7000, 0.05, "raft://127.0.0.1:7000", patience=0.3),
 }
@@ -74,16 +79,17 @@ SCHEMES: Final = {
 
 
 def locker(url: str, lease_s: float, timeout_s: float | None = None) -> Locker:
-    """The locker that a URL names, `SCHEME://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]...][?OPTION&...]`, for
-    leases of this length. `timeout_s`: how long one answer is waited for; by default a fraction of the lease.
+    """The locker for `SCHEME://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]...][/DATABASE][?OPTION&...]` and
+    leases of this length. `timeout_s`: how long to wait for one answer; by default a fraction of the lease.
 
     Raises LockError that says what to write instead.
     """
     scheme, _, rest = url.partition("://")
     backend = SCHEMES.get(scheme)
+    shown = re.sub(r"(^|(?<=://))(?!.*://).*@", "***@", url)  # errors end up in logs
     if backend is None or not rest:
         examples = ", ".join(each.example for each in SCHEMES.values())
-        raise LockError(f"{url!r} names no backend: write one like {examples}")
+        raise LockError(f"{shown!r} names no backend: write one like {examples}")
     if lease_s < backend.shortest_lease_s:
         raise LockError(
             f"{scheme}:// has no lease of less than {backend.shortest_lease_s:g} s: {lease_s:g} is asked for"
@@ -91,14 +97,28 @@ def locker(url: str, lease_s: float, timeout_s: float | None = None) -> Locker:
     rest, _, query = rest.partition("?")
     login, at, hosts = rest.rpartition("@")
     user, _, password = login.partition(":")
-    addresses = [_address(host, backend.port, url) for host in hosts.rstrip("/").split(",")]
+    servers = [host.strip().partition("/") for host in hosts.rstrip("/").split(",")]
+    addresses = [_address(host, backend.port, shown) for host, _, _ in servers]
+    # The database at the end of the URL applies to every server that names none.
+    databases = [_database(path or servers[-1][2], backend, scheme) for _, _, path in servers]
     return backend.make(
         addresses,
         timeout_s if timeout_s is not None else min(lease_s * backend.patience, 1.0),
         user=unquote(user) or None if at else None,
         password=unquote(password) if at else None,
+        **({"databases": databases} if backend.has_databases else {}),
         **_options(query, backend, scheme),
     )
+
+
+def _database(path: str, backend: Backend, scheme: str) -> int:
+    if path in ("", "0"):
+        return 0
+    if not backend.has_databases:
+        raise LockError(f"{scheme}:// has no databases: remove {'/' + path!r}")
+    if not re.fullmatch(r"[0-9]{1,9}", path):
+        raise LockError(f"{path!r} is not a database number: write HOST:PORT/0")
+    return int(path)
 
 
 def _options(query: str, backend: Backend, scheme: str) -> dict[str, bool]:
@@ -116,6 +136,6 @@ def _address(text: str, port: int, url: str) -> tuple[str, int]:
     if not colon or text.endswith("]"):
         host, given = text, str(port)
     host = host.removeprefix("[").removesuffix("]")
-    if not host or not given.isdigit() or not 0 < int(given) < 65536:
+    if not host or not re.fullmatch(r"[0-9]{1,5}", given) or not 0 < int(given) < 65536:
         raise LockError(f"{text!r} in {url!r} is no address: write HOST or HOST:PORT")
     return host, int(given)

@@ -51,7 +51,8 @@ class Locker(Protocol):
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Waits until the lock is free, for ever with None, and has it for `lease_s`. Raises Busy, and Unsure
-        if there is no answer at the end of the wait, or for PATIENCE_S."""
+        if there is no answer at the end of the wait, or for PATIENCE_S. Raises a plain LockError if waiting
+        cannot help, as when the name is that of a key with data."""
         ...
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:

@@ -33,8 +33,14 @@ class EtcdClient:
         self._with: dict[str, Any] = {}
         if password is not None:
             request = self.rpc.AuthenticateRequest(name=user or "", password=password)
-            answer = self.rpc.AuthStub(self._channel).Authenticate(request, timeout=timeout_s)
-            self._with = {"metadata": (("token", answer.token),)}
+            try:
+                answer = self.rpc.AuthStub(self._channel).Authenticate(request, timeout=timeout_s)
+                self._with = {"metadata": (("token", answer.token),)}
+            except grpc.RpcError as error:
+                # Like etcdctl, go on without a login, so that clients can get theirs before it is required.
+                if error.details() != "etcdserver: authentication is not enabled":
+                    self._channel.close()
+                    raise
         self._kv = self.rpc.KVStub(self._channel)
         self._leases = self.rpc.LeaseStub(self._channel)
         self._keeping: _KeepAlives | None = None
@@ -76,19 +82,20 @@ class EtcdClient:
                 with asking:
                     try:
                         if over.is_set() or self.keep_alive(lease)() <= 0:
-                            return
+                            break
                     except (self.RpcError, TimeoutError) as error:
                         silent.append(error)
-                        answers.cancel()  # whose end would not be heard of either
-                        return
-            # Having nothing more to say has etcd end the watch.
+                        break
+            # etcd keeps a watch open after its requests have ended, so the call has to be cancelled.
+            over.set()
+            answers.cancel()
 
         answers = self.rpc.WatchStub(self._channel).Watch(requests(), timeout=wait_s, **self._with)
         try:
             next((answer for answer in answers if answer.events or answer.canceled), None)
         except self.RpcError:
             # The time is over by the clock of either side, and each calls it by another name.
-            if not silent and time.monotonic() < until - CLOSE_S:
+            if not over.is_set() and time.monotonic() < until - CLOSE_S:
                 raise
         finally:
             over.set()

@@ -14,6 +14,7 @@ Deadlines go by log time, which no member's clock can hurry but the leader's.
 """
 
 import math
+import re
 import secrets
 import time
 from collections.abc import Sequence
@@ -26,7 +27,7 @@ from redis.backoff import NoBackoff
 from redis.exceptions import RedisError, ResponseError
 from redis.retry import Retry
 
-from faultlab.locks.contract import PATIENCE_S, Busy, Hold, Lost, Unsure
+from faultlab.locks.contract import PATIENCE_S, Busy, Hold, LockError, Lost, Unsure
 
 RETRY_S: Final = 0.05
 """After a question that nobody answered, and the longest that the next in the queue sleeps."""
@@ -37,6 +38,7 @@ QUICK_TURN_S: Final = 0.005
 """In which a lock is had and given back, as long as nothing else is known."""
 RENEWALS: Final = 3
 """So often who waits renews its place in the time of a lease."""
+_SECRET: Final = re.compile(r"[0-9a-f]{16}")
 
 _Command = tuple[str | int, ...]
 
@@ -64,17 +66,19 @@ class RaftLock:
                 socket_connect_timeout=timeout_s,
                 retry=Retry(NoBackoff(), 0),
                 decode_responses=True,
+                encoding_errors="surrogateescape",
                 protocol=2,  # a set comes as a list, in its order
             )
             for host, port in members
         ]
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
-        """As `Locker.acquire`."""
+        """As `Locker.acquire`. However short the wait, it tries every member before it raises Unsure, and
+        clears expired places from the queue before it raises Busy."""
         answered = time.monotonic()
         deadline = math.inf if wait_s is None else answered + wait_s
         place = _Place(name, lease_s, self._turn_s)
-        held = False
+        held, failures = False, 0
         try:
             while True:
                 self.looks += 1
@@ -84,18 +88,24 @@ class RaftLock:
                     if token is not None:
                         held, self._turn_s = True, place.turn_s
                         return Hold(name, place.secret, began + lease_s, token)
-                    answered = time.monotonic()
+                    answered, failures = time.monotonic(), 0
                 except Unsure as error:
-                    doubt = error
+                    doubt, failures = error, failures + 1
                 now = time.monotonic()
-                if doubt and (now >= deadline or now - answered > PATIENCE_S):
+                if doubt and failures >= len(self._members) and now >= min(deadline, answered + PATIENCE_S):
                     raise doubt
-                if now >= deadline:
+                if not doubt and now >= deadline and place.blocked:
                     raise Busy(f"{name} is held by somebody else")
-                time.sleep(min(RETRY_S if doubt else place.pause_s(now), deadline - now))
+                if now >= deadline + PATIENCE_S:
+                    raise doubt or Unsure(f"the store answers too slowly to tell whether {name} is free")
+                time.sleep(max(0.0, min(RETRY_S if doubt else place.pause_s(now), deadline - now)))
+        except _NotAQueue as error:
+            raise LockError(
+                f"the key {name!r} holds data, not a lock: choose another name for the lock"
+            ) from error
         finally:
             if place.secret and not held:
-                with suppress(Unsure):
+                with suppress(LockError):
                     self._leave(name, place.secret)
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
@@ -108,8 +118,17 @@ class RaftLock:
 
     def release(self, hold: Hold) -> None:
         """As `Locker.release`."""
-        if not self._leave(hold.name, hold.secret):
-            raise Lost(_OVER.format(hold.name))
+        for attempt in range(len(self._members)):
+            try:
+                removed = self._leave(hold.name, hold.secret)
+            except Unsure:
+                if attempt == len(self._members) - 1 or time.monotonic() >= hold.valid_until:
+                    raise
+            else:
+                # An earlier attempt may have removed the place without our hearing of it.
+                if removed or (attempt and time.monotonic() < hold.valid_until):
+                    return
+                raise Lost(_OVER.format(hold.name))
 
     def close(self) -> None:
         """As `Locker.close`."""
@@ -127,11 +146,13 @@ class RaftLock:
     def _look(self, place: "_Place") -> int | None:
         """The token, if the lock is ours now. Who waits reads only, but for what keeps its place."""
         asked: list[str] = []
+        place.blocked = False
         if place.ahead and not place.gone:
             marks = place.marks()
             asked = [place.ahead[mark] for mark in marks]
             (there,) = self._ask(("EXISTS", *(_key(place.name, each) for each in asked)))
             if there:
+                place.blocked = True
                 place.move(marks[there - 1])
                 if time.monotonic() < place.renew_at:
                     return None
@@ -152,6 +173,8 @@ class RaftLock:
             ("SESSION", "OPEN", "TTL", 1),
             ("PEXPIRE", keys[0], lease_ms),
         )
+        if not all(map(_SECRET.fullmatch, queue)):
+            raise _NotAQueue  # its members must not be cleared away as expired places
         if not there or place.secret not in queue:
             place.secret, place.ahead, place.gone = "", [], []  # too late: at the end of the queue again
             return None
@@ -184,12 +207,18 @@ class RaftLock:
                         raise each
             return answers
         except (RedisError, OSError) as error:
+            if str(error).startswith("WRONGTYPE"):
+                raise _NotAQueue(str(error)) from error
             self._members.append(self._members.pop(0))
             sure = isinstance(error, ResponseError) and not str(error).startswith("UNKNOWN")
             raise Unsure(f"{'refused' if sure else 'no answer'}: {error or type(error).__name__}") from error
         finally:
             if connection is not None:
                 pool.release(connection)
+
+
+class _NotAQueue(LockError):
+    """The key with the lock's name holds somebody's data."""
 
 
 class _Place:
@@ -206,6 +235,8 @@ class _Place:
         """Who came before and was there at the last look."""
         self.gone: list[str] = []
         """Those of them whose time is over, and whose places are still there."""
+        self.blocked = False
+        """Whether the last look found somebody ahead whose lease had not expired."""
         self.renew_at = 0.0
         self.began, self.first = 0.0, 0
         """When the place was taken, and how many were ahead then."""

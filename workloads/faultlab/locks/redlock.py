@@ -24,8 +24,8 @@ from collections.abc import Callable, Sequence
 from types import TracebackType
 from typing import Any, Final, Self
 
-from faultlab.locks.contract import PATIENCE_S, Busy, Hold, Lost, Unsure
-from faultlab.locks.servers import NoAnswer, Refused, Servers, agrees
+from faultlab.locks.contract import PATIENCE_S, Busy, Hold, LockError, Lost, Unsure
+from faultlab.locks.servers import NOT_AWAITED, NoAnswer, Refused, Servers, agrees
 
 _IF_MINE: Final = "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call({}) else return 0 end"
 RELEASE: Final = _IF_MINE.format("'del',KEYS[1]")
@@ -36,6 +36,13 @@ COUNTED: Final = (
 )
 COUNTER: Final = ":token"
 """Of the counter's key, behind the lock's name."""
+IS_LOCK: Final = (
+    "local ttl=redis.call('pttl',KEYS[1]) "
+    "if ttl==-2 or ttl>=0 and redis.call('type',KEYS[1]).ok=='string' then return 1 else return 0 end"
+)
+"""0 for a key that cannot be a lock: it never expires, or is not a string."""
+DIAGNOSE_EVERY_S: Final = 1.0
+"""How often a waiting client checks that waiting can succeed at all."""
 
 UPTIME: Final = ("INFO", "server")
 _UPTIME: Final = re.compile(rb"uptime_in_seconds:(\d+)")
@@ -65,12 +72,13 @@ class Redlock:
         self._delayed_restart = delayed_restart
         self._choose = choose
         self.looks = 0
+        self._checked_distinct = False
         self._greetings: list[Any] = [None] * len(servers)
         self._up_since = [0.0] * len(servers)
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """As `Locker.acquire`."""
-        answered = time.monotonic()
+        answered = diagnosed = time.monotonic()
         deadline = math.inf if wait_s is None else answered + wait_s
         while True:
             hold, answers = self._try(name, lease_s)
@@ -79,8 +87,13 @@ class Redlock:
             now, unknown, pause_s = time.monotonic(), _unknown(answers), self._choose(*RETRY_S)
             if len(answers) - len(unknown) >= self._quorum:
                 answered = now
+                if now + pause_s > deadline or now - diagnosed > DIAGNOSE_EVERY_S:
+                    diagnosed = now
+                    self._refuse_data_key(name)
+                    if any(map(agrees, answers)):
+                        self._refuse_duplicates()
             elif now + pause_s > deadline or now - answered > PATIENCE_S:
-                raise _unsure(unknown, answers)
+                raise self._unsure(answers)
             if now + pause_s > deadline:
                 raise Busy(f"{name} is held by somebody else")
             time.sleep(pause_s)
@@ -135,6 +148,43 @@ class Redlock:
         self._take_back(name, secret)
         return None, answers
 
+    def _refuse_data_key(self, name: str) -> None:
+        """Raises LockError if data under the lock's name is what prevents a majority."""
+        answers = self._servers.ask("EVAL", IS_LOCK, 1, name, quorum=self._quorum)
+        taken = [server for server, answer in zip(self._servers.names, answers, strict=True) if answer == 0]
+        if taken and sum(map(agrees, answers)) < self._quorum:
+            raise LockError(
+                f"the key {name!r} on {', '.join(taken)} holds data, not a lock (it never expires, or is not "
+                "a string): choose another name for the lock"
+            )
+
+    def _refuse_duplicates(self) -> None:
+        """Raises LockError if two addresses lead to one server, where a client competes with itself."""
+        if self._checked_distinct:
+            return
+        seen: dict[bytes, str] = {}
+        for server, info in zip(self._servers.names, self._servers.ask("INFO", "server"), strict=True):
+            if isinstance(info, bytes) and (run_id := re.search(rb"run_id:(\w+)", info)):
+                if run_id[1] in seen:
+                    raise LockError(
+                        f"{seen[run_id[1]]} and {server} are the same server: Redlock needs independent ones"
+                    )
+                seen[run_id[1]] = server
+        self._checked_distinct = True
+
+    def _unsure(self, answers: Sequence[Any]) -> Unsure:
+        """Names each server that failed, and how."""
+        silent = [str(each) for each in answers if isinstance(each, NoAnswer) and each is not NOT_AWAITED]
+        named = zip(self._servers.names, answers, strict=True)
+        refusing = [f"{server}: {answer}" for server, answer in named if isinstance(answer, Refused)]
+        return Unsure(
+            ", and ".join(
+                f"{len(reasons)} of {len(answers)} servers {what}: {'; '.join(reasons)}"
+                for what, reasons in (("did not answer", silent), ("could not be used", refusing))
+                if reasons
+            )
+        )
+
     def _take_back(self, name: str, secret: str) -> None:
         self._servers.ask("EVAL", RELEASE, 1, name, secret, quorum=self._quorum)
 
@@ -147,7 +197,7 @@ class Redlock:
         if done < self._quorum:
             unknown = _unknown(answers)
             if done + len(unknown) >= self._quorum:
-                raise _unsure(unknown, answers)
+                raise self._unsure(answers)
             raise Lost(f"{hold.name} is not held any more: {done} of {len(answers)} servers know of it")
 
     def _without_young(self, answers: Sequence[Any], lease_s: float) -> list[Any]:
@@ -162,17 +212,15 @@ class Redlock:
                 # Redis counts whole seconds, of which the first may have been short.
                 self._up_since[place] = now - max(0, int(found[1]) - 1) if found else now
         return [
-            NoAnswer("it was started less than a lease ago") if now - since < lease_s else answer
+            Refused("it was started less than a lease ago")
+            if now - since < lease_s and not isinstance(answer, Exception)
+            else answer
             for answer, since in zip(answers, self._up_since, strict=True)
         ]
 
 
 def _unknown(answers: Sequence[Any]) -> list[Any]:
     return [answer for answer in answers if isinstance(answer, NoAnswer | Refused)]
-
-
-def _unsure(unknown: Sequence[Any], answers: Sequence[Any]) -> Unsure:
-    return Unsure(f"{len(unknown)} of {len(answers)} servers did not answer: {unknown[0]}")
 
 
 def _validity_s(lease_s: float) -> float:

@@ -17,6 +17,8 @@ from typing import Any, Final, Self
 
 import hiredis
 
+from faultlab.contract.addresses import host_port
+
 _NOTHING: Final = object()
 _RECEIVED: Final = 4096
 _BEHIND: Final = 8
@@ -43,14 +45,19 @@ class Servers:
         user: str | None = None,
         password: str | None = None,
         greeting: Sequence[str] = (),
+        databases: Sequence[int] = (),
     ) -> None:
         """`timeout_s` is for all of them together, each time that they are asked. `greeting`: a command that
-        each new connection begins with; `greetings` has the answers."""
+        each new connection begins with; `greetings` has the answers. `databases`: one for each address."""
         self._timeout_s = timeout_s
         self._asked_at = 0.0
         login = () if password is None else ("AUTH", *([user] if user else []), password)
         self._poll = select.poll()
-        self._lines = [_Line(address, timeout_s, login, tuple(greeting), self._poll) for address in addresses]
+        self.names = [host_port(*address) for address in addresses]
+        self._lines: list[_Line] = []
+        for address, database in zip(addresses, databases or [0] * len(addresses), strict=True):
+            setup = [each for each in (login, ("SELECT", str(database)) if database else ()) if each]
+            self._lines.append(_Line(address, timeout_s, setup, tuple(greeting), self._poll))
 
     def __len__(self) -> int:
         return len(self._lines)
@@ -64,8 +71,8 @@ class Servers:
         """Each server's answer in order; in its place Refused where it did, and NoAnswer where none came in
         time.
 
-        With `quorum` it returns once so many agree or cannot any more; servers that are still to answer then
-        have NoAnswer.
+        With `quorum` it returns once that many agree, or once that many have answered and agreement is out
+        of reach. Servers that have yet to answer then have NOT_AWAITED.
         """
         packed = hiredis.pack_command(command)
         now = time.monotonic()
@@ -73,7 +80,7 @@ class Servers:
             for line in self._with_news(0.0):  # late answers, and word that a server has hung up
                 line.go_on()
         self._asked_at = now
-        due = agreed = 0
+        due = agreed = answered = 0
         for line in self._lines:
             line.ask(packed, now)
             due += line.due > 0
@@ -87,16 +94,17 @@ class Servers:
                 if was_due and not line.due:
                     due -= 1
                     agreed += agrees(line.answer)
+                    answered += not isinstance(line.answer, Exception)
                     if quorum and agreed == quorum:
                         break
-            if not due or (quorum and not quorum - due <= agreed < quorum):
+            if not due or (0 < quorum <= answered and not quorum - due <= agreed < quorum):
                 break
             left_s = now + self._timeout_s - time.monotonic()
             if left_s <= 0:
                 self._give_up()
                 break
             ready = self._with_news(left_s)
-        return [_AWAITED if line.due else line.answer for line in self._lines]
+        return [NOT_AWAITED if line.due else line.answer for line in self._lines]
 
     def close(self) -> None:
         for line in self._lines:
@@ -126,7 +134,7 @@ def agrees(answer: Any) -> bool:
     return answer == b"OK" or (isinstance(answer, int) and answer > 0)
 
 
-_AWAITED: Final = NoAnswer("was not waited for")
+NOT_AWAITED: Final = NoAnswer("was not waited for")
 
 
 class _Line:
@@ -136,7 +144,7 @@ class _Line:
         self,
         address: tuple[str, int],
         timeout_s: float,
-        login: tuple[str, ...],
+        setup: Sequence[tuple[str, ...]],
         greeting: tuple[str, ...],
         poll: "select.poll",
     ) -> None:
@@ -149,8 +157,8 @@ class _Line:
         self._address = address
         self._timeout_s = timeout_s
         self._patience = struct.pack("ll", int(timeout_s), int(timeout_s % 1 * 1e6) or 1)
-        self._opening = [hiredis.pack_command(each) for each in (login, greeting) if each]
-        self._has_login, self._has_greeting = bool(login), bool(greeting)
+        self._opening = [hiredis.pack_command(each) for each in (*setup, greeting) if each]
+        self._setup_commands, self._has_greeting = len(setup), bool(greeting)
         self._poll = poll
         self._socket: socket.socket | None = None
         self._others: list[Any] = []
@@ -219,7 +227,7 @@ class _Line:
     def lose(self, why: str) -> None:
         """Without the connection, whose late answers nobody could tell from others."""
         if self.due:
-            self.answer = NoAnswer(f"{self._address[0]}:{self._address[1]}: {why}")
+            self.answer = NoAnswer(f"{host_port(*self._address)}: {why}")
         self.close()
 
     def close(self) -> None:
@@ -233,7 +241,7 @@ class _Line:
         self.due -= 1
         opened, self._opened = self._opened, self._opened + 1
         if opened < len(self._opening):
-            if self._has_login and opened == 0 and isinstance(answer, Refused):
+            if opened < self._setup_commands and isinstance(answer, Refused):
                 self.close()
                 self.answer = answer
             elif self._has_greeting and opened == len(self._opening) - 1:
