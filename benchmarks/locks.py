@@ -95,7 +95,7 @@ def _servers(name: str) -> Iterator[dict[str, list[int]]]:
     """The client ports of each kind of lock, the leader's first."""
     images = default_table("faultlab:*")
     redis = Path(images.find("redis:7.0-bookworm").path[0]) / "redis-server"
-    etcd = Path(images.find("quay.io/coreos/etcd:v3.6.8").path[0]) / "etcd"
+    etcd = Path(images.find("quay.io/coreos/etcd:v3.6.17").path[0]) / "etcd"
     ports, directory = free_ports(5), Path(name)
     with ExitStack() as stack:
         for port in ports:

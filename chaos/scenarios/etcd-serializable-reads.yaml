@@ -44,7 +44,7 @@ spec:
               seccompProfile: {type: RuntimeDefault}
             containers:
               - name: etcd
-                image: quay.io/coreos/etcd:v3.6.8
+                image: quay.io/coreos/etcd:v3.6.17
                 command:
                   - etcd
                   - --name=$(POD_NAME)

@@ -147,6 +147,7 @@ def test_serializable_reads_at_a_member_that_is_cut_off_are_found_to_be_stale(
         (503, "etcdserver: request timed out, possibly due to connection lost", "info"),
         (503, "etcdserver: leader changed", "info"),
         (503, "etcdserver: server stopped", "info"),
+        (429, "etcdserver: mvcc: database space exceeded", "info"),
         (500, "what nobody has heard of", "info"),
     ],
 )
@@ -170,7 +171,7 @@ def test_a_login_is_shared_and_made_anew_when_the_member_has_forgotten_it(tmp_pa
             assert body == {"name": "ada", "password": "secret"}
             known.append(f"token-{len(known)}")
             return 200, HEADER | {"token": known[-1]}
-        if token != known[-1]:
+        if token not in known[-1:]:
             return 401, {"code": 16, "message": "etcdserver: invalid auth token"}
         return 200, HEADER
 
@@ -220,6 +221,12 @@ def test_what_is_no_etcd_is_told_with_what_to_write() -> None:
             connect(server.port)
     with serving(lambda _: None) as redis, pytest.raises(Unanswered, match="TLS"):
         connect(redis.port)
+
+
+@pytest.mark.parametrize("login", [None, Login("root", "secret")])
+def test_an_etcd_without_its_gateway_is_refused_with_the_flag_to_set(login: Login | None) -> None:
+    with gateway(lambda *_: (404, {})) as server, pytest.raises(NotAsSaid, match="--enable-grpc-gateway"):
+        Connection(members(server.port)[0], 30, LoggedIn(login), False)
 
 
 def test_values_are_the_bytes_that_they_were(tmp_path: Path) -> None:

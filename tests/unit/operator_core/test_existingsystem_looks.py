@@ -6,6 +6,7 @@ from pathlib import Path
 
 import aiohttp
 import pytest
+from aiohttp import test_utils, web
 
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView, who_leads
@@ -75,6 +76,22 @@ def test_a_redis_replica_is_ready_once_it_has_its_data_and_its_link(
 def test_a_sentinel_is_no_store() -> None:
     with pytest.raises(Unsuitable, match="is a Sentinel, which holds no data: write the Redis servers' port"):
         redis.read("redis-0", "PONG", "redis_mode:sentinel\r\n")
+
+
+def test_valkey_is_read_by_its_own_field_names() -> None:
+    info = "redis_version:7.2.4\r\nvalkey_version:8.1.1\r\nserver_mode:{}\r\nrole:master\r\n"
+    assert redis.read("valkey-0", "PONG", info.format("standalone")).version == "8.1.1"
+    for mode, said in (("cluster", "part of a Redis Cluster"), ("sentinel", "is a Sentinel")):
+        with pytest.raises(Unsuitable, match=said):
+            redis.read("valkey-0", "PONG", info.format(mode))
+
+
+async def test_an_etcd_without_its_gateway_is_refused_with_the_flag_to_set(
+    http: aiohttp.ClientSession,
+) -> None:
+    async with test_utils.TestServer(web.Application()) as server:
+        with pytest.raises(Unsuitable, match="--enable-grpc-gateway=true"):
+            await etcd.Etcd(http, server.port, None).look("etcd-0", server.host)
 
 
 def looks(http: aiohttp.ClientSession, speaks: str, port: int, login: Login | None = None) -> Looks:

@@ -11,6 +11,7 @@ from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.seen import Login, Seen
 
 LONGEST_REPLY: Final = 64 * 1024
+CLIENT_PORT: Final = 2379
 
 _ASKED_FOR: Final = base64.b64encode(b"faultlab").decode()
 """A key that nobody needs to have: whoever may read it learns that it is not there."""
@@ -67,11 +68,22 @@ class Etcd:
         for begin, (reason, advice) in _REFUSALS.items():
             if _says(answer, begin):
                 raise Unsuitable(reason, f"{at} {advice}")
+        if status == 404:
+            # The peer port also answers /version and nothing under /v3.
+            peer = (
+                ""
+                if self._port == CLIENT_PORT
+                else "; if this is its peer port, set spec.port to the client port"
+            )
+            raise Unsuitable(
+                "NotSpoken",
+                f"{at} does not serve etcd's JSON gateway, which the lab needs: start etcd (3.4 or later) "
+                f"with --enable-grpc-gateway=true, or set that in its configuration file{peer}",
+            )
         said = answer.get("message") or answer.get("error")
         raise Unsuitable(
             "NotSpoken",
-            f"{at} answers {status}{f' ({said})' if said else ''} when asked as a client: write the port in "
-            "spec.port that clients use, mostly 2379, of etcd 3.4 or later",
+            f"{at} answers {status}{f' ({said})' if said else ''} to the request /v3/{what}: see its log",
         )
 
     async def _post(self, address: str, what: str, body: dict[str, Any]) -> tuple[int, dict[str, Any]]:

@@ -67,7 +67,8 @@ async def look(name: str, address: str, port: int, login: Login | None) -> Seen:
 def read(at: str, ping: str, info: str) -> Seen:
     """From the replies. `at` names the server in messages. Raises Unsuitable."""
     fields = dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
-    mode = fields.get("redis_mode", "standalone")
+    # Valkey has its own names for mode and version; its redis_version is only what it is compatible with.
+    mode = fields.get("server_mode") or fields.get("redis_mode", "standalone")
     if mode in _MODES:
         raise Unsuitable("WrongMode", f"{at} {_MODES[mode]}")
     if "role" not in fields:
@@ -75,7 +76,7 @@ def read(at: str, ping: str, info: str) -> Seen:
     leads = fields["role"] == "master"
     linked = leads or fields.get("master_link_status") == "up"
     return Seen(
-        version=fields.get("redis_version", ""),
+        version=fields.get("valkey_version") or fields.get("redis_version", ""),
         role=fields["role"],
         leads=leads,
         group=fields.get("master_replid", ""),

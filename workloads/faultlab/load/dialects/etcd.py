@@ -11,7 +11,8 @@ than one operation.
 
 **What an error proves.** `DEFINITE` are refusals after which nothing happens any more. Every other error
 leaves open whether the write is still to come: above all 503, with which one ends that found no majority in
-time.
+time. So does "database space exceeded": etcd's `quotaApplierV3` applies the write first and reports the full
+database afterwards.
 """
 
 import base64
@@ -54,7 +55,6 @@ DEFINITE: Final = {
     "etcdserver: invalid auth token": f"{_BEFORE}: the member has forgotten the login",
     "etcdserver: user name is empty": f"{_BEFORE}: nobody is logged in",
     "raft proposal dropped": "the member's own Raft did not take it: no leader, or one that is handing over",
-    "etcdserver: mvcc: database space exceeded": f"{_BEFORE}, or {_APPLIED}",
     "etcdserver: permission denied": _APPLIED,
     "etcdserver: revision of auth store is old": f"{_APPLIED}: users or roles have changed since the login",
     "auth: revision in header is old": "the same, in other versions",
@@ -154,12 +154,15 @@ class Connection(TcpConnection):
             _, document = self._exchange("GET", "/version", None, deadline)
             if not document.etcdserver:
                 raise NotAsSaid(f"{self._name} speaks HTTP, but is no etcd: correct port or speaks")
-            if self._logged_in.login is None:
-                _, document = self._exchange(
-                    "POST", "/v3/kv/range", {"key": "AA==", "serializable": True}, deadline
+            probe = {"key": "AA==", "serializable": True}
+            status, document = self._exchange("POST", "/v3/kv/range", probe, deadline)
+            if status == 404:
+                raise NotAsSaid(
+                    f"{self._name} is etcd, but has no JSON gateway on this port: use its client port, and "
+                    "start it with --enable-grpc-gateway=true"
                 )
-                if document.message == "etcdserver: user name is empty":
-                    raise NotAsSaid(f"{self._name} {WANTS_LOGIN}")
+            if self._logged_in.login is None and document.message == "etcdserver: user name is empty":
+                raise NotAsSaid(f"{self._name} {WANTS_LOGIN}")
         except Indefinite as error:
             hint = "it may want TLS, which the load does not speak, or be no etcd"
             raise Unanswered(f"{self._name} does not answer as etcd does ({error}): {hint}") from error
