@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import random
 import subprocess
 import sys
 import urllib.request
@@ -15,9 +16,11 @@ from redis.exceptions import ResponseError
 from stores import free_ports
 
 from faultlab.contract.group import GroupConfig, GroupMember
+from faultlab.paxos.protocol import Kept, Promise, Proposer, Refused
 from faultlab.paxos.system import SYSTEM
 from faultlab.runtime.errors import ConfigError
 from faultlab.runtime.hosted.member import HostedMember
+from faultlab.runtime.hosted.protocol import Place, Request
 from faultlab.runtime.hosted.settings import check_config
 
 ROLES = ("proposer", "proposer", "acceptor", "acceptor", "acceptor", "learner")
@@ -76,8 +79,12 @@ async def test_a_group_agrees_and_says_so_and_remembers_it_when_all_have_been_aw
     await group.stop(*everybody)
     await group.start(*everybody)
     assert await group.ask("m1", "PROPOSE", "late") == answers[0]
-    assert await group.ask("m1", "CHOSEN") == answers[0]
-    status = json.loads(await group.get("m1", "/status"))
+    # A proposer is a learner too, so it may learn the value, and answer, before it wins a ballot of its own.
+    for _ in range(20):
+        assert await group.ask("m1", "CHOSEN") == answers[0]
+        status = json.loads(await group.get("m1", "/status"))
+        if status["leader"] == "m1":
+            break
     assert (status["system"], status["role"], status["leader"], status["ready"]) == (
         "paxos",
         "proposer",
@@ -85,8 +92,9 @@ async def test_a_group_agrees_and_says_so_and_remembers_it_when_all_have_been_aw
         True,
     )
     assert b"faultlab_syncs_total" in await group.get("m1", "/metrics")
-    events = [event.type for event in group.running["m1"].events]
-    assert events == ["Started", "Follows", "ValueChosen"]
+    events = list(group.running["m1"].events)
+    assert [event.type for event in events if event.type != "Follows"] == ["Started", "ValueChosen"]
+    assert "m1" in [event.leader for event in events if event.type == "Follows"]
 
 
 async def test_without_a_majority_nobody_is_ready_and_a_client_is_told_that_nothing_is_known(
@@ -140,3 +148,15 @@ def test_the_program_refuses_a_role_that_there_is_not_in_one_line(tmp_path: Path
     assert ended.returncode == 2
     assert "must be one of proposer, acceptor, learner" in ended.stderr
     assert "Traceback" not in ended.stderr
+
+
+def test_a_late_refusal_does_not_make_a_leader_follow_a_lower_ballot() -> None:
+    proposer = Proposer(Place("q", {"acceptor": ("a", "b", "c")}, random.Random(1)), Kept((5, "q")))
+    proposer.step(Request("client", "q", "PROPOSE", (b"x",)))
+    for acceptor in "ab":
+        proposer.step(Promise(acceptor, "q", (6, "q"), (0, ""), None))
+
+    proposer.step(Refused("c", "q", (6, "p")))
+    assert proposer.leader == "q"
+    proposer.step(Refused("c", "q", (7, "p")))
+    assert proposer.leader == "p"

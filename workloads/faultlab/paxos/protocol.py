@@ -113,8 +113,8 @@ class Proposer(Learner):  # a learner too, for it answers its clients with what 
                 self.promises[sender] = message
                 if len(self.promises) == self.majority:
                     self.propose(ballot, max(self.promises.values(), key=lambda promise: promise.accepted))
-            case Refused(_, _, ballot):
-                self.highest = max(self.highest, ballot)
+            case Refused(_, _, ballot) if ballot > self.highest:  # a late refusal names no leader
+                self.highest = ballot
                 self.follow(ballot[1], ballot[0])
             case _:
                 super().step(message)
