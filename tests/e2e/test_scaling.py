@@ -122,6 +122,7 @@ def test_three_become_five_and_five_three_under_load_and_nothing_is_lost(
     )
     eventually("volumes of the removed are gone", lambda: set(claims(world_lab, namespace)) == THREE, 30)
     assert uids(world_lab, namespace) == first, "nobody else was restarted"
+    assert not [text for text in events(world_lab, namespace, "LeaderLost") if text.split()[0] not in first]
     more_load(world_lab, namespace, 600)
     assert_nothing_was_lost(world_lab, namespace, tmp_path, ACKNOWLEDGED)
 

@@ -368,3 +368,18 @@ async def test_a_leader_that_does_not_hand_over_is_restarted_all_the_same(
     assert raft.transfers
     # It is told once the pod is gone, so a moment later.
     await until(lambda: any("did not hand over" in text for text in messages(lab, "MemberRestarted")))
+
+
+async def test_a_removed_member_that_hears_no_leader_raises_no_warning(
+    lab: Lab, five: list[Any], until: Any
+) -> None:
+    raft = FakeRaft(five, 5)
+    await begin(lab, until, 5)
+    raft.decides = False  # keeps the removed members' pods
+    scale(lab, 3)
+    key = Key("RaftCluster", NAMESPACE, "demo")
+    await until(lambda: len(lab.services.members.statuses(key)["demo-0"].status.configuration.voters) == 3)
+    five[4].say("LeaderLost")
+    five[4].say("InvariantViolated", detail="marks the end of its events")
+    await until(lambda: "InvariantViolated" in dict(lab.events("demo")))
+    assert "LeaderLost" not in dict(lab.events("demo"))

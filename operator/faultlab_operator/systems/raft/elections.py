@@ -12,6 +12,7 @@ from faultlab_operator.core.clock import Clock, parse_rfc3339
 from faultlab_operator.core.keys import Key
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.members.hub import MembersHub
+from faultlab_operator.systems.raft.membership.configuration import answering
 
 log = logging.getLogger(__name__)
 
@@ -85,8 +86,16 @@ class ElectionAnnouncer:
         if event.type == "InvariantViolated":
             return "Warning", "InvariantViolated", f"{event.member}, term {event.term}: {event.detail}"
         term = event.term or 0
-        if event.type == "LeaderLost" and term > self._lost.get(cluster, -1):
+        is_news = event.type == "LeaderLost" and term > self._lost.get(cluster, -1)
+        if is_news and not self._is_removed(cluster, event.member):
             self._lost[cluster] = term
             detail = f" ({event.detail})" if event.detail else ""
             return "Warning", "LeaderLost", f"{event.member} lost the leader of term {event.term}{detail}"
         return None
+
+    def _is_removed(self, cluster: Key, member: str) -> bool:
+        """A leader stops sending to a member that it removes, which that member reports as a lost leader."""
+        statuses = answering(self._hub.statuses(cluster))
+        known = [each for status in statuses if (each := status.configuration) is not None and each.voters]
+        latest = max(known, key=lambda each: each.index, default=None)
+        return latest is not None and all(each.name != member for each in (*latest.voters, *latest.learners))
