@@ -318,12 +318,12 @@ class Writers:
 def make_cluster(tmp_path: Path) -> Iterator[Callable[..., Cluster]]:
     made: list[Cluster] = []
 
-    def make(size: int = 3, **settings: Any) -> Cluster:
+    def make(size: int = 3, started: Sequence[int] = (), **settings: Any) -> Cluster:
         directory = tmp_path / f"cluster-{len(made)}"
         directory.mkdir()
         cluster = Cluster(directory, size, **settings)
         made.append(cluster)
-        cluster.start()
+        cluster.start(*started)
         return cluster
 
     yield make

@@ -2,8 +2,8 @@
 
 An entry that one member cannot apply ends that member, at every start. So while members of several versions
 run together, as in every rollout, a leader takes a new command only if every member of the configuration is
-known to know it, learners too: they say so with their answers (messages.py), and have done so within an
-election timeout. Until then the command is refused, which is definite.
+known to know it, learners too: they say so with their answers (messages.py). For a member that is silent, the
+version it last announced counts (peer_versions.py). Until then the command is refused, which is definite.
 
 Once one is in the log, the log itself is the memory: the state says which version of the language it needs
 (`KeyValueStore.language`, in snapshots too), and from then on the gate is open for that version, whoever
@@ -12,7 +12,7 @@ says so in its log and status, and gives no vote to such a learner.
 """
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from faultlab.runtime.resp.encoder import error_line
 
@@ -28,7 +28,9 @@ log = logging.getLogger("faultlab.raft")
 class Gate:
     """Of one member."""
 
-    def __init__(self, core: Raft, store: KeyValueStore) -> None:
+    def __init__(self, core: Raft, store: KeyValueStore, expected: Callable[[NodeId], int]) -> None:
+        """`expected(peer)`: the version of a peer that is silent; 0 if unknown."""
+        self._expected = expected
         self._core = core
         self._store = store
         self._warned: frozenset[NodeId] = frozenset()
@@ -50,10 +52,10 @@ class Gate:
                 f"BUSY {_names(older)} {'runs' if len(older) == 1 else 'run'} an older version, which does"
                 " not know this command; nothing happened, try again once every member runs this one"
             )
-        silent = [member for member, language in known.items() if language is None]
+        silent = [m for m, language in known.items() if language is None and self._expected(m) < needed]
         if silent:
             return error_line(
-                "BUSY this command is new, and is taken once every member is known to know it;"
+                "BUSY this command needs a version that not every member is known to run;"
                 f" {_names(silent)} {'was' if len(silent) == 1 else 'were'} not heard lately; nothing"
                 " happened, try again later"
             )

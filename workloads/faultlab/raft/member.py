@@ -26,10 +26,12 @@ from faultlab.runtime.ticker import Ticker
 
 from .assembly import assemble
 from .commands import COMMANDS, confine, prepare, prepare_transaction, unwrap
+from .data.table import LANGUAGE
 from .host import Host
 from .identity import choose_identity
 from .node import RaftNode
 from .orders import Orders, proof_of
+from .peer_versions import PeerVersions
 from .settings import TICKS_PER_HEARTBEAT, check_config, tick_s
 from .status import counters_of, gauges_of, info_of, not_ready, status_of
 from .storage.directories import remove_older
@@ -92,6 +94,10 @@ class RaftMember:
             log.warning("breakRule %s: this member is broken on purpose", config.break_rule)
         # reviveEmpty switches the whole guard off: nobody may notice by the uuid either.
         revives = config.break_rule == "reviveEmpty"
+        self._disk = DiskThread()
+        versions = PeerVersions(
+            self._id, self._files, Path(config.data_dir), self._disk, lambda: self._storage.known_peers
+        )
         self._transport = PeerTransport(
             config.cluster,
             self._id,
@@ -108,8 +114,9 @@ class RaftMember:
             on_incoming_lost=lambda peer: self._node.process_ended(peer),
             on_refused_identity=_exit_refused,
             on_learned=lambda peer, uuid: self._node.learned(peer, uuid),
+            language=LANGUAGE,
+            on_language=versions.record,
         )
-        self._disk = DiskThread()
         self._node = RaftNode(
             config,
             self._id,
@@ -119,6 +126,7 @@ class RaftMember:
             self._watch,
             on_broken=_exit_broken,
             on_vote=self._remove_older,
+            expected_language=versions.expected,
         )
         self._orders = Orders(config, self._node)
         self.actions = self._orders.actions

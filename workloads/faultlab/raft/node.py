@@ -63,9 +63,10 @@ class RaftNode:
         watch: Watch,
         on_broken: Callable[[BaseException], None],
         on_vote: Callable[[], None] | None = None,
+        expected_language: Callable[[NodeId], int] = lambda _peer: 0,
     ) -> None:
         """`store` holds the state of the snapshot that `core` begins with. `on_vote()`: a configuration is
-        committed in which this member votes."""
+        committed in which this member votes. `expected_language`: see `Gate`."""
         self.core = core
         self.store = store
         member = name_of(member_id)
@@ -81,7 +82,7 @@ class RaftNode:
         self.proposals = Proposals(member)
         self.reads = WaitingReads(member, store)
         self.forwarder = Forwarder(self._links, host.clock.monotonic_ns())
-        self.gate = Gate(core, store)
+        self.gate = Gate(core, store, expected_language)
         self.requests = Requests(
             config,
             core,

@@ -1,6 +1,7 @@
 """Where things are in a data directory, and whose.
 
     DATA_DIR/lock                            held as long as a process uses the directory
+    DATA_DIR/peer-versions.json              a cache, see raft/peer_versions.py
     DATA_DIR/<id>/wal/0000000001.wal         segments, by their number
     DATA_DIR/<id>/snapshots/<index>-<term>.snap
     .../*.new                                unfinished; removed at the next start

@@ -74,6 +74,8 @@ class Identity(msgspec.Struct, frozen=True):
     """Shared by the members of the cluster; None: nobody proves anything."""
     address: tuple[str, int] | None = None
     """Host and port at which it hears its peers, for those that do not know it yet."""
+    language: int = 0
+    """The version of the commands that it understands; 0: not announced."""
 
     def __repr__(self) -> str:
         return (
@@ -99,6 +101,8 @@ class Challenge(msgspec.Struct, frozen=True, array_like=True):
     nonce: bytes
     uuid: str
     proof: bytes
+    language: int = 0
+    """Not covered by the proof, which must stay valid for versions that ignore this field."""
 
 
 class _IdentityRefusal(msgspec.Struct, frozen=True, array_like=True):
@@ -152,6 +156,11 @@ class Dialling:
     def uuid(self) -> str:
         """The peer's; empty before it has told it."""
         return self._challenge.uuid if self._challenge is not None else ""
+
+    @property
+    def language(self) -> int:
+        """What the peer has announced; 0 if nothing."""
+        return self._challenge.language if self._challenge is not None else 0
 
     def hello(self) -> bytes:
         """The first frame."""
@@ -245,7 +254,7 @@ class Answering:
         self._check_sender(hello)
         self._hello = hello
         proof = prove(own.key, "answering", hello, self._nonce, own.uuid)
-        return frame(CHALLENGE, msgspec.msgpack.encode(Challenge(self._nonce, own.uuid, proof)))
+        return frame(CHALLENGE, msgspec.msgpack.encode(Challenge(self._nonce, own.uuid, proof, own.language)))
 
     def _proved(self, hello: Hello, proof: bytes) -> bytes:
         own = self._own

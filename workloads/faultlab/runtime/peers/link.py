@@ -76,7 +76,7 @@ class LinkCallbacks(Protocol):
         """The handshake failed, for the fault of either side."""
         ...
 
-    def up(self, peer: str, uuid: str) -> None:
+    def up(self, peer: str, uuid: str, language: int) -> None:
         """The peer has proved itself under `uuid`, and this side is welcome."""
         ...
 
@@ -281,7 +281,7 @@ class PeerLink:
         self._writable = True
         self._transport = transport
         log.info("connected to %s", self.peer)
-        self._callbacks.up(self.peer, connection.dialling.uuid)
+        self._callbacks.up(self.peer, connection.dialling.uuid, connection.dialling.language)
         self._connection = connection
         try:
             await connection.lost

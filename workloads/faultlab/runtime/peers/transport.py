@@ -63,6 +63,9 @@ class PeerTransport:
         on_incoming_lost: Callable[[str], None] = _ignore,
         on_refused_identity: Callable[[str], None] = _ignore,
         on_learned: Callable[[str, str], None] = _ignore,
+        check_uuid: Callable[[str, str], str | None] | None = None,
+        language: int = 0,
+        on_language: Callable[[str, int], None] = _ignore,
     ) -> None:
         """`peers`: host and port of each other member; `address`: where they reach this one.
 
@@ -70,10 +73,14 @@ class PeerTransport:
         was closed or reset from its end, and no newer one has replaced it: its process is gone, most likely.
         `on_refused_identity(message)`: a peer that has proved itself knows this member under another uuid.
         `on_learned(peer, uuid)`: to be kept, and given back as `known` after a restart.
+        `check_uuid(peer, uuid)` replaces the rule that an id keeps its first uuid; it returns why to refuse.
+        `language` is announced to peers; `on_language(peer, language)` reports theirs at each handshake.
         """
         loop = asyncio.get_running_loop()
-        self._identity = Identity(cluster, member, uuid, key, address)
+        self._identity = Identity(cluster, member, uuid, key, address, language)
+        self._on_language = on_language
         self._doorkeeper = Doorkeeper(key is not None, known or {}, on_learned, loop.time)
+        self._check_uuid = check_uuid or self._doorkeeper.check_uuid
         self._times = times
         self._rng = rng
         self._on_frame = on_frame
@@ -144,11 +151,12 @@ class PeerTransport:
 
     def dialling(self, peer: str) -> Dialling:
         """As `LinkCallbacks.dialling`."""
-        return Dialling(self._identity, peer, self._doorkeeper.check_uuid)
+        return Dialling(self._identity, peer, self._check_uuid)
 
-    def up(self, peer: str, uuid: str) -> None:
+    def up(self, peer: str, uuid: str, language: int) -> None:
         """As `LinkCallbacks.up`."""
         self._doorkeeper.learn(peer, uuid)
+        self._on_language(peer, language)
         self._on_up(peer)
 
     def down(self, peer: str) -> None:
@@ -172,7 +180,7 @@ class PeerTransport:
             self.refused(Refusal("crowded", f"{MAX_STRANGERS} others had not shaken hands"), oldest.who())
             oldest.abort()
         self._strangers[connection] = None
-        return Answering(self._identity, self._doorkeeper.check_sender, self._doorkeeper.check_uuid)
+        return Answering(self._identity, self._doorkeeper.check_sender, self._check_uuid)
 
     def admitted(self, connection: Incoming, hello: Hello) -> None:
         """As `Reception.admitted`: in place of the peer's earlier connection."""
