@@ -102,7 +102,9 @@ def test_a_cluster_client_finds_its_way_and_notices_when_a_shard_moves(store):
     keys = [f"key:{number}" for number in range(60)]
     for key in keys:
         client.set(key, 0)
-    assert client.dbsize() == len(client.keys()) == 60
+    everywhere = {"target_nodes": RedisCluster.PRIMARIES}
+    assert client.dbsize(**everywhere) == len(client.keys(**everywhere)) == 60
+    assert sorted(client.scan_iter(count=5000)) == sorted(key.encode() for key in keys)
     shard = store.members[0].status().shards[0]
     new = next(name for name in ("n0", "n1", "n2") if name not in shard.nodes)
     for member in store.members:

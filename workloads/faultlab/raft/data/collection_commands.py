@@ -5,11 +5,12 @@ import re
 from collections.abc import Callable, Iterator
 from enum import IntEnum
 from functools import partial
+from math import inf
 from typing import Any
 from zlib import crc32
 
 from faultlab.runtime.resp.encoder import Result, error_line
-from faultlab.runtime.resp.handler import CommandSpec
+from faultlab.runtime.resp.handler import CommandSpec, Shape
 from faultlab.runtime.resp.handler import Kind as Access
 
 from .collection import MAX_COLLECTION_BYTES, TOO_LARGE, Collection, Item, Kind, size_of_item
@@ -79,6 +80,14 @@ def _prepare_hset(args: list[bytes]) -> Prepared:
     return _wrong_number("hset") if len(args) % 2 else _prepare_put(args[1], _HASH, args[2:])
 
 
+def _is_score(text: bytes) -> bool:
+    """As in Redis, a number that would overflow to infinity or underflow to zero is none."""
+    if not _SCORE.fullmatch(text):
+        return False
+    digits = text.lower().partition(b"e")[0]
+    return 0 < abs(float(text)) < inf or re.search(rb"[1-9]", digits) is None
+
+
 def _prepare_zadd(args: list[bytes]) -> Prepared:
     if len(args) % 2:
         return SYNTAX_ERROR
@@ -88,7 +97,7 @@ def _prepare_zadd(args: list[bytes]) -> Prepared:
             return error_line(
                 "ERR syntax error: ZADD KEY SCORE MEMBER ... is expected; it has no options here"
             )
-        if not _SCORE.fullmatch(text):
+        if not _is_score(text):
             return _NOT_A_SCORE
         pairs += (member, float(text))
     return _prepare_put(args[1], _SORTED, pairs)
@@ -305,14 +314,30 @@ def _fits_zrange(args: list[Any]) -> bool:
     )
 
 
+_SHAPES: dict[str, Shape] = {
+    "HGETALL": "map",
+    "SMEMBERS": "set",
+    "SPOP": "set",
+    "ZPOPMIN": "array",
+    "ZPOPMAX": "array",
+}
+
+
 def _write(
     name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared], reveals: bool = False
 ) -> Command:
-    return Command(CommandSpec(name, arity, Access.WRITE, summary, WRITE_FLAGS, 1, 1, 1, reveals), prepare)
+    return Command(
+        CommandSpec(
+            name, arity, Access.WRITE, summary, WRITE_FLAGS, 1, 1, 1, reveals, shape=_SHAPES.get(name)
+        ),
+        prepare,
+    )
 
 
 def _read(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
-    return Command(CommandSpec(name, arity, Access.READ, summary, READ_FLAGS, 1, 1, 1), prepare)
+    return Command(
+        CommandSpec(name, arity, Access.READ, summary, READ_FLAGS, 1, 1, 1, shape=_SHAPES.get(name)), prepare
+    )
 
 
 COMMANDS = (

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 from faultlab.runtime.resp.encoder import Result, error_line
-from faultlab.runtime.resp.handler import CommandSpec, Kind
+from faultlab.runtime.resp.handler import CommandSpec, Kind, Shape
 
 from .instruction import (
     KEY_TOO_LONG,
@@ -172,7 +172,10 @@ def _fits_pop(args: list[Any]) -> bool:
 
 def _write(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
     reveals = name.endswith("POP")
-    return Command(CommandSpec(name, arity, Kind.WRITE, summary, WRITE_FLAGS, 1, 1, 1, reveals), prepare)
+    shape: Shape | None = "arrayIfCount" if reveals else None
+    return Command(
+        CommandSpec(name, arity, Kind.WRITE, summary, WRITE_FLAGS, 1, 1, 1, reveals, shape=shape), prepare
+    )
 
 
 COMMANDS = (

@@ -75,8 +75,7 @@ class Permissions:
         """Whether all keys of a command may be touched as it touches them; its arity has been checked."""
         if not spec.first_key:
             return True
-        last = spec.last_key if spec.last_key >= 0 else len(args) + spec.last_key
-        keys = args[spec.first_key : last + 1 : spec.step]
+        keys = spec.keys_in(args)
         reads = spec.kind is Kind.READ or not spec.changes
         needed = [self.readable if reads else self._writable]
         if spec.kind is Kind.WRITE and spec.tells(args):

@@ -92,13 +92,19 @@ def _reset(caller: Caller, _server: "RespServer", _args: list[bytes]) -> Result:
     return "+RESET"
 
 
-def _multi(caller: Caller, server: "RespServer", _args: list[bytes]) -> Result:
-    if "EXEC" not in server.handler.commands:
-        return error_line("ERR there are no transactions here")
+def _multi(caller: Caller, _server: "RespServer", _args: list[bytes]) -> Result:
     if caller.transaction is not None:
         return NESTED
     caller.transaction = Transaction()
     return "+OK"
+
+
+def _abort(caller: Caller, _server: "RespServer", _args: list[bytes]) -> Result:
+    """EXEC, unless the system has its own."""
+    if caller.transaction is None:
+        return error_line("ERR EXEC without MULTI")
+    caller.transaction = None
+    return error_line("EXECABORT Transaction discarded: this store has no transactions; nothing happened")
 
 
 def _discard(caller: Caller, _server: "RespServer", _args: list[bytes]) -> Result:
@@ -364,6 +370,7 @@ LOCAL_COMMANDS: dict[str, CommandSpec] = {
         _local("INFO", -1, "Text about the server, its role and its keys."),
         _local("SELECT", 2, "There is only database 0."),
         _local("MULTI", 1, "What follows is queued, until EXEC does it all at once."),
+        _local("EXEC", 1, "Discards the transaction: this store has none."),
         _local("DISCARD", 1, "Forgets what was queued since MULTI."),
         _local("UNWATCH", 1, "Forgets what WATCH was asked for."),
         _local("QUIT", -1, "Closes the connection."),
@@ -383,6 +390,7 @@ _RUN: dict[str, Callable[[Caller, "RespServer", list[bytes]], Result]] = {
     "INFO": _info,
     "SELECT": _select,
     "MULTI": _multi,
+    "EXEC": _abort,
     "DISCARD": _discard,
     "UNWATCH": _unwatch,
     "QUIT": _quit,

@@ -17,10 +17,20 @@ from faultlab.contract.addresses import host_port
 from ..errors import ProtocolError
 from .caller import Caller, run_local
 from .encoder import Result, encode, encode_meta, error_line
-from .handler import CommandSpec, Kind, Slot
+from .handler import CommandSpec, Kind, PerConnection, Shape, Slot
 from .parser import MAX_REQUEST_BYTES, RequestParser
+from .shapes import ShapedSlot, shape_of
 from .timing import ONE_IN, TimedSlot
-from .transaction import EXEC_ABORT, NOT_INSIDE, WATCH_INSIDE, ExecSlot, Transaction, Unheard, WatchSlot
+from .transaction import (
+    EXEC_ABORT,
+    NOT_INSIDE,
+    UNSUPPORTED,
+    WATCH_INSIDE,
+    ExecSlot,
+    Transaction,
+    Unheard,
+    WatchSlot,
+)
 
 if TYPE_CHECKING:
     from .server import RespServer
@@ -33,6 +43,8 @@ _FLUSH_BYTES = 256 * 1024
 """Replies that are written at once and not at the end of the turn, so that the socket can push back."""
 MAX_REQUEST_BYTES_BEFORE_LOGIN = 64 * 1024
 """Of one request, where a login is needed."""
+_MAX_WRITTEN_KEYS = 16_384
+"""Beyond it a pipeline of writes that may overtake each other is drained before it continues."""
 _READ_AHEAD_BYTES = 64 * 1024
 """What a stalled connection may still take in before its socket is no longer read."""
 
@@ -56,7 +68,8 @@ class RespConnection(asyncio.Protocol):
 
     def __init__(self, server: "RespServer") -> None:
         self._server = server
-        self._handler = server.handler
+        handler = server.handler
+        self._handler = handler.for_connection() if isinstance(handler, PerConnection) else handler
         self._access = server.access
         self._commands = server.commands
         self._parser = RequestParser()
@@ -70,6 +83,8 @@ class RespConnection(asyncio.Protocol):
         self._kind = Kind.LOCAL
         self._max_slots = MAX_IN_FLIGHT[Kind.LOCAL]
         self._waiting: tuple[CommandSpec, list[bytes]] | None = None
+        self._written: set[int] = set()
+        """Hashes of the keys of `may_overtake` writes since the last moment when nothing was in flight."""
         self._read_ahead = 0
         self._until_timed = 1 + server.connections % ONE_IN
         """Requests until one is timed; not the same of all connections, which often do the same at once."""
@@ -203,10 +218,21 @@ class RespConnection(asyncio.Protocol):
             else:
                 spec, args = self._waiting
                 self._waiting = None
-            if self._slots and (spec.kind is not self._kind or spec.kind is Kind.LOCAL):
+            other_kind = self._slots and (spec.kind is not self._kind or spec.kind is Kind.LOCAL)
+            if other_kind or (spec.may_overtake and not self._reserve(spec.keys_in(args))):
                 self._waiting = (spec, args)
                 return False
             self._start(spec, args)
+        return True
+
+    def _reserve(self, keys: list[bytes]) -> bool:
+        """Notes the keys of a write; False if it must wait for earlier writes to them."""
+        written = self._written
+        if not self._slots:
+            written.clear()
+        elif len(written) > _MAX_WRITTEN_KEYS or not written.isdisjoint(map(hash, keys)):
+            return False
+        written.update(map(hash, keys))
         return True
 
     def _find(self, args: list[bytes]) -> CommandSpec | None:
@@ -252,11 +278,20 @@ class RespConnection(asyncio.Protocol):
             self._handler.submit(spec.kind, command, place)
         else:
             slot: Slot = self._open_slot(len(command))
+            if (shape := self._shape(spec, args)) is not None:
+                slot = ShapedSlot(slot, shape, self.caller.resp3)
             self._until_timed -= 1
             if not self._until_timed:
                 self._until_timed = ONE_IN
                 slot = TimedSlot(slot, self._server.durations[spec.kind])
             self._handler.submit(spec.kind, command, slot)
+
+    def _shape(self, spec: CommandSpec, args: list[bytes]) -> Shape | None:
+        """Of the reply. A command without keys may carry another one, whose reply it returns."""
+        if spec.first_key:
+            return spec.shape and shape_of(spec, args)
+        carried = self._handler.unwrap(spec, args)
+        return None if isinstance(carried, str) else shape_of(*carried)
 
     def _queue(self, transaction: Transaction, spec: CommandSpec, args: list[bytes]) -> bool:
         """A command that comes between MULTI and EXEC; False for one that is to be answered at once."""
@@ -265,10 +300,12 @@ class RespConnection(asyncio.Protocol):
             if not isinstance(carried, str) and carried[0].name == "EXEC":
                 self._execute(transaction, spec, args)
                 return True
-        elif spec.name in ("MULTI", "DISCARD", "RESET", "QUIT"):
+        elif spec.name in ("MULTI", "EXEC", "DISCARD", "RESET", "QUIT"):
             return False
         result: Result
-        if spec.name == "WATCH":
+        if "EXEC" not in self._handler.commands:
+            result = UNSUPPORTED
+        elif spec.name == "WATCH":
             result = WATCH_INSIDE
         elif "no_multi" in spec.flags:
             result = NOT_INSIDE
@@ -278,7 +315,7 @@ class RespConnection(asyncio.Protocol):
         else:
             command = self._handler.prepare(spec, args, self._user_name())
             transaction.broken |= isinstance(command, str)
-            result = command if isinstance(command, str) else transaction.add(command)
+            result = command if isinstance(command, str) else transaction.add(command, shape_of(spec, args))
         self._open_slot(0).resolve(result, None, None)
         return True
 

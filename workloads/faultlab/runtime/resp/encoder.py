@@ -1,5 +1,7 @@
 """Results to bytes, in RESP2 or RESP3."""
 
+from decimal import Decimal
+from math import isinf
 from typing import TypeAlias
 
 Result: TypeAlias = "int | float | bytes | str | list[Result] | dict[bytes | str, Result] | None"
@@ -73,9 +75,15 @@ def _encode_map(result: "dict[bytes | str, Result]", resp3: bool) -> bytes:
 
 
 def _score(value: float) -> bytes:
-    """The shortest text that means the number."""
-    whole = abs(value) < 1e17 and value == int(value)
-    return b"%d" % int(value) if whole else repr(value).encode()
+    """The shortest digits that mean the number, in the notation that Redis 8 chooses for them."""
+    if isinf(value):
+        return repr(value).encode()
+    if abs(value) <= 2**62 and value == int(value):
+        return b"%d" % int(value)
+    number = Decimal(repr(value)).normalize()
+    exponent = int(number.as_tuple().exponent)
+    plain = exponent < 8 if exponent >= 0 else exponent > -7 or abs(number.adjusted()) < 4
+    return format(number, "f" if plain else "e").encode()
 
 
 def encode_meta(member: str | None, term: int | None, resp3: bool) -> bytes:

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from enum import IntEnum
-from typing import Protocol
+from typing import Literal, Protocol, runtime_checkable
 
 import msgspec
 
@@ -10,6 +10,9 @@ from .encoder import Result
 
 MAX_USER_BYTES = 256
 """Of the name of a user, in UTF-8."""
+
+Shape = Literal["map", "set", "array", "arrayIfCount"]
+"""The type of a reply that is a collection. `arrayIfCount`: a single value unless a count follows the key."""
 
 
 class Kind(IntEnum):
@@ -39,6 +42,18 @@ class CommandSpec(msgspec.Struct, frozen=True):
 
     names_keys: bool = False
     """Its answer names keys: to a user those alone that it may read."""
+    shape: Shape | None = None
+    """Set where an empty or null result does not show the reply's type (shapes.py)."""
+    may_overtake: bool = False
+    """The handler may apply it before a write that was submitted earlier, so the connection holds it back
+    while one of its own writes to the same key is in flight."""
+
+    def keys_in(self, args: list[bytes]) -> list[bytes]:
+        """The keys among a request's arguments."""
+        if not self.first_key:
+            return []
+        last = self.last_key if self.last_key >= 0 else len(args) + self.last_key
+        return args[self.first_key : last + 1 : self.step]
 
     def tells(self, args: list[bytes]) -> bool:
         """Whether the reply to these arguments tells of the value that was there."""
@@ -99,4 +114,13 @@ class Handler(Protocol):
 
     def info(self) -> dict[str, dict[str, object]]:
         """The sections of INFO that the system knows."""
+        ...
+
+
+@runtime_checkable
+class PerConnection(Protocol):
+    """A handler that keeps state for each client."""
+
+    def for_connection(self) -> Handler:
+        """The handler of a new connection."""
         ...

@@ -5,13 +5,17 @@ that carries it, sends all of them as one request, whose answer holds theirs. A 
 it was queued makes EXEC refuse the whole (`-EXECABORT`). WATCH is a request of its own; what the system
 answers is kept for EXEC, which is answered with null, and nothing happened, where somebody has changed a
 watched key since.
+
+A system without transactions accepts MULTI too, and refuses everything up to EXEC. Clients send a whole
+transaction before they read a reply, so refusing only MULTI would run its commands one by one.
 """
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from .encoder import Result, error_line
-from .handler import Slot
+from .handler import Shape, Slot
+from .shapes import NULL_ARRAY, shaped
 
 if TYPE_CHECKING:
     from .connection import RespConnection
@@ -20,14 +24,15 @@ MAX_TRANSACTION_BYTES = 4 * 1024 * 1024
 """Of what is queued; as one request."""
 _COMMAND_OVERHEAD_BYTES = 16
 
-NULL_ARRAY = "*-1"
-"""What RESP2 has for an EXEC that did not happen, as `Result` has error lines: as it goes on the wire."""
-
 EXEC_ABORT = error_line("EXECABORT Transaction discarded because of previous errors.")
 NESTED = error_line("ERR MULTI calls can not be nested")
 WATCH_INSIDE = error_line("ERR WATCH inside MULTI is not allowed")
 NOT_INSIDE = error_line("ERR Command not allowed inside a transaction")
-_TOO_LONG = error_line(f"ERR a transaction has at most {MAX_TRANSACTION_BYTES} bytes; make several of it")
+UNSUPPORTED = error_line(
+    "ERR this store has no transactions; nothing happened. End this one with DISCARD and send the commands"
+    " without MULTI (redis-py: pipeline(transaction=False))"
+)
+_TOO_LONG = error_line(f"ERR a transaction has at most {MAX_TRANSACTION_BYTES} bytes; split it into several")
 
 Local = Callable[[], Result]
 """Answers a command that the system never sees."""
@@ -39,13 +44,14 @@ class Transaction:
     def __init__(self) -> None:
         self.commands: list[bytes] = []
         """Prepared."""
+        self._shapes: list[Shape | None] = []
         self._answers: list[Local | None] = []
         """In order: None for one of `commands`."""
         self._bytes = 0
         self.broken = False
         """Something was refused while it was queued."""
 
-    def add(self, command: bytes | Local) -> Result:
+    def add(self, command: bytes | Local, shape: Shape | None = None) -> Result:
         """Queues a command; what its client is told."""
         self._bytes += _COMMAND_OVERHEAD_BYTES + (len(command) if isinstance(command, bytes) else 0)
         if self._bytes > MAX_TRANSACTION_BYTES:
@@ -53,16 +59,17 @@ class Transaction:
             return _TOO_LONG
         if isinstance(command, bytes):
             self.commands.append(command)
+            self._shapes.append(shape)
             self._answers.append(None)
         else:
             self._answers.append(command)
         return "+QUEUED"
 
-    def merge(self, result: Result) -> Result:
+    def merge(self, result: Result, resp3: bool) -> Result:
         """The answer to EXEC: the system's, with those that this connection knows in their places."""
         if not isinstance(result, list):
             return result
-        answers = iter(result)
+        answers = (shaped(answer, shape, resp3) for answer, shape in zip(result, self._shapes, strict=False))
         return [next(answers) if local is None else local() for local in self._answers]
 
 
@@ -78,7 +85,7 @@ class ExecSlot:
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """As `Slot.resolve`."""
-        answer = self._transaction.merge(result)
+        answer = self._transaction.merge(result, self._connection.caller.resp3)
         if answer is None and not self._connection.caller.resp3:
             answer = NULL_ARRAY
         self._slot.resolve(answer, member, term)

@@ -1,41 +1,36 @@
 """Where clients' requests come in: one door for everybody, and one for clients that keep a map.
 
-Any node takes any request at either, and finds who answers it. But whoever keeps a map, as clients of Redis
-Cluster do, would go on asking the wrong node for ever if it were never told. So at the second door requests
-for a shard that is led elsewhere are answered with `-MOVED`, by which such clients correct their map; and
-with `-ASK`, for this once, while a move is done that is not in the map yet. Only one in TOLD_ONE_IN, the
-first among them: the others are answered as always, so that two nodes that do not know the same yet cannot
-send anybody to and fro.
-
-Clients of Redis Cluster ask every node for what it has and put that together (DBSIZE, KEYS, SCAN). Here each
-node knows the whole; so the one that has slot 0 tells it, and from the others there is nothing to add.
+On the client port any node takes any request and forwards it. On the cluster port a node behaves as in Redis
+Cluster: every request for a shard that another node leads is answered with `-MOVED`, or with `-ASK` while a
+finished move is not in the map yet. Serving some of them would reorder a pipeline, because the client sends
+the redirected ones again afterwards. DBSIZE, KEYS and SCAN cover the shards that the node leads.
 """
 
 from collections.abc import Callable, Mapping
 
 import msgspec
 
-from faultlab.raft.data.instruction import Op
-from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import CommandSpec, Kind, Slot
 
 from ..commands import COMMANDS, confine, prepare
 from .gather import Gatherer
 from .keys import first_key
+from .listing import SUM_UP
 from .wide import Wide
-
-TOLD_ONE_IN = 3
 
 Sections = dict[str, dict[str, object]]
 
 _decode = msgspec.msgpack.Decoder(list).decode
-_NOTHING: Mapping[int, Result] = {Op.DBSIZE: 0, Op.KEYS: [], Op.SCAN: [b"0", []]}
 
 
 class Door:
     """For everybody."""
 
-    commands: Mapping[str, CommandSpec] = COMMANDS
+    commands: Mapping[str, CommandSpec] = {
+        name: msgspec.structs.replace(spec, may_overtake=spec.kind is Kind.WRITE)
+        for name, spec in COMMANDS.items()
+    }
+    """The router retries each request by itself during a move or an election, so writes can change order."""
 
     def __init__(self, gatherer: Gatherer, info: Callable[[], Sections]) -> None:
         """`info()`: what INFO tells of this node."""
@@ -75,26 +70,31 @@ class Door:
 class MapDoor(Door):
     """For clients that keep a map."""
 
-    _misled = 0
+    _replica_reads = False
+    """The client has sent READONLY. Otherwise a replica could answer a read ahead of a redirected write."""
+
+    def for_connection(self) -> "MapDoor":
+        """As `PerConnection.for_connection`."""
+        return MapDoor(self._gatherer, self._info)
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
         """As `Handler.submit`."""
-        if type(command) is Wide:
-            op, *args = _decode(command)
-            if op in _NOTHING and not self._tells_whole(op, args):
-                slot.resolve(_NOTHING[op], None, None)
+        if not self._topology.speaks_slots:
+            key = None
+        elif type(command) is Wide:
+            args = _decode(command)
+            op = args[0]
+            if op in SUM_UP:
+                self._gatherer.node_keys.submit(args, slot)
                 return
-            key = args[0] if type(op) is int and op not in _NOTHING else None
+            if op in (b"READONLY", b"READWRITE"):
+                self._replica_reads = op == b"READONLY"
+            key = args[1] if type(op) is int else None
         else:
             key = first_key(command)
-        elsewhere = None if key is None else self._topology.elsewhere(key, reads=kind is Kind.READ)
-        if elsewhere is not None:
-            self._misled += 1
-            if self._misled % TOLD_ONE_IN == 1:
-                slot.resolve(elsewhere, None, None)
-                return
-        super().submit(kind, command, slot)
-
-    def _tells_whole(self, op: int, args: list[object]) -> bool:
-        """A scan goes on where it has begun, whoever has slot 0 by then."""
-        return self._topology.has_first_slot() or (op == Op.SCAN and args[0] != 0)
+        reads = kind is Kind.READ and self._replica_reads
+        redirect = None if key is None else self._topology.elsewhere(key, reads=reads)
+        if redirect is None:
+            super().submit(kind, command, slot)
+        else:
+            slot.resolve(redirect, None, None)

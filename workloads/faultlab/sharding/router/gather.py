@@ -17,6 +17,7 @@ from ..service import Service
 from . import cluster, listing
 from .between import Between
 from .by_keys import ByKeys, Shards, Word
+from .node_keys import NodeKeys
 from .router import Router
 from .ruled import Ruled
 from .survey import Answers, Survey, Territories
@@ -27,7 +28,7 @@ _decode = msgspec.msgpack.Decoder(list).decode
 _encode = msgspec.msgpack.Encoder().encode
 
 PLEASANTRIES: Final = (b"READONLY", b"READWRITE", b"ASKING")
-"""What clients of Redis Cluster say before they ask a node for what it may not have: here any has all."""
+"""What clients of Redis Cluster say before they ask a node for keys that it does not lead."""
 COUNT_IN_SLOT: Final = b"COUNTKEYSINSLOT"
 """The subcommand of CLUSTER that looks into a slot."""
 
@@ -38,6 +39,7 @@ class Gatherer:
     def __init__(self, node: str, router: Router, maps: Maps, timer: Timer, service: Service) -> None:
         Ruled(router, maps, timer, service)
         self.topology = Topology(node, router, maps)
+        self.node_keys = NodeKeys(self.topology, router, maps, timer)
         self.router = router
         self._maps = maps
         self._timer = timer

@@ -49,7 +49,7 @@ def _keys(answers: Answers) -> Result:
 def _scan(answers: Answers) -> Result:
     """Cursors are numbers of buckets plus one; 0 is behind the last."""
     pages: list[Any] = list(answers.values())
-    end = min(int(cursor) or BUCKETS + 1 for cursor, _ in pages)
+    end = min((int(cursor) or BUCKETS + 1 for cursor, _ in pages), default=BUCKETS + 1)
     read = [key for _, keys in pages for key in keys if zlib.crc32(key) % BUCKETS < end - 1]
     return [b"%d" % (end if end <= BUCKETS else 0), read]
 
@@ -65,7 +65,7 @@ def without_names(args: list[Any]) -> list[Any]:
     return [Op.SCAN, args[1], b"*", *args[3:5], None]
 
 
-def renamed(args: list[Any], result: Any) -> Result:
+def renamed(args: list[Any], result: Any, only: Callable[[bytes], bool] = lambda _name: True) -> Result:
     """The answer to that, as the client would have it: with its own names, of the keys that it asked for."""
     if isinstance(result, str):
         return result
@@ -73,6 +73,6 @@ def renamed(args: list[Any], result: Any) -> Result:
     matches = compile_glob(pattern).fullmatch
     begins = (b"",) if prefixes is None else tuple(prefixes)
     names = result if args[0] == Op.KEYS else result[1]
-    keys = dict.fromkeys(map(original, names))
+    keys = dict.fromkeys(map(original, filter(only, names)))
     chosen: list[Result] = [key for key in keys if key.startswith(begins) and matches(key)]
     return chosen if args[0] == Op.KEYS else [result[0], chosen]

@@ -22,15 +22,18 @@ from ..directory.maps import Maps
 from ..groups.member import GroupMember
 from ..placement.intervals import holds
 from ..placement.shard_map import GroupId, ShardMap
+from ..store import steps
 from ..store.shard_store import ELSEWHERE, ShardStore
 from .covering import COVERED
 from .envelope import is_for_readers, kind_of, unwrap, wrap
 from .rule_book import RuleBook
+from .then import Then
 
 PATIENCE_S = 2.0
 """How long a request may look for who serves it."""
 _FIRST_REST_S = 0.002
 _LONGEST_REST_S = 0.02
+_REFRESH_S = 0.5
 _AT_ONCE = 6
 """Attempts after which a request rests also where it was told whom to ask."""
 
@@ -121,10 +124,10 @@ class Router:
         self._desk = ForwardDesk(node, links, timer, self._requested, kind_of)
         self._leaders: dict[GroupId, str] = {}
         """Who leads groups that have no member here, as others have said."""
+        self._refreshing: set[GroupId] = set()
         self._outgoing: dict[str, list[tuple[Kind, bytes, Slot]]] = {}
         self._seen: ShardMap | None = None
-        self.book = RuleBook(())
-        """The rules of the latest map."""
+        self._book = RuleBook(())
         self._has_rules = False
         self.ruled: Callable[[Request], bool] | None = None
         """Deals with a request on a key that may have a rule; False where it has none (ruled.py)."""
@@ -132,6 +135,13 @@ class Router:
         """By the latest map: who answers reads of groups where that is not the leader alone."""
         self._turn = 0
         self._stopped = False
+
+    @property
+    def book(self) -> RuleBook:
+        """The rules of the latest map."""
+        if self._maps.current is not self._seen:
+            self._follow()
+        return self._book
 
     def submit(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> None:
         """A request on one key, or on several of the same shard."""
@@ -194,6 +204,18 @@ class Router:
         """Who leads it, as far as this node knows."""
         member = self._groups.get(group)
         return member.leader if member is not None else self._leaders.get(group)
+
+    def refresh_leader(self, group: GroupId) -> None:
+        """Finds out in the background who leads a group without a member here. A node learns that from the
+        requests that it forwards, so one that only redirects would name a former leader for ever."""
+        if group in self._groups or group in self._refreshing:
+            return
+        self._refreshing.add(group)
+
+        def answered(_result: Result) -> None:
+            self._timer.call_later(_REFRESH_S, self._refreshing.discard, group)
+
+        self.ask(group, Kind.READ, steps.ask(0), Then(answered))
 
     def went_to(self, group: GroupId, place: bytes) -> GroupId | None:
         """Where a place has gone from a group that this node leads; None where it is still there."""
@@ -262,7 +284,7 @@ class Router:
         if why.startswith("-TRYAGAIN"):
             return why
         what = "the key's shard" if request.group is None else f"group {request.group}"
-        return error_line(f"NOTLEADER nobody was found who leads {what}; nothing happened, try again")
+        return error_line(f"NOTLEADER no leader was found for {what}; nothing happened, try again")
 
     def _send(self, request: Request) -> None:
         if self._maps.current is not self._seen:
@@ -311,8 +333,8 @@ class Router:
 
     def _follow(self) -> None:
         self._seen = current = self._maps.current
-        self.book = RuleBook(() if current is None else current.rules)
-        self._has_rules = bool(self.book)
+        self._book = RuleBook(() if current is None else current.rules)
+        self._has_rules = bool(self._book)
         shards = () if current is None else current.shards.values()
         self._readers = {where.group: where.nodes[: where.readers + 1] for where in shards if where.readers}
 

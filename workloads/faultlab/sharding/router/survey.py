@@ -79,8 +79,11 @@ class Survey:
         region: Interval,
         command: bytes,
         then: Callable[[Answers | str], None],
+        only: Callable[[GroupId], bool] | None = None,
     ) -> None:
-        """`then` is called once: with what each group has answered to `command`, or with an error line."""
+        """`then` is called once: with what each group has answered to `command`, or with an error line.
+        `only` selects the groups to ask."""
+        self._only = only
         self._router = router
         self._maps = maps
         self._timer = timer
@@ -95,10 +98,10 @@ class Survey:
 
     def go_on(self) -> None:
         """Asks whoever has not answered yet, by the latest map."""
-        wanted = self._territories.within(self._region)
-        if not wanted:
+        if not self._territories.within(self._region):
             self._rest("the store has no map yet")
             return
+        wanted = self._wanted()
         missing = [part for part in wanted.items() if part not in self._answers]
         if not missing:
             self._then({part[0]: self._answers[part] for part in wanted.items()})
@@ -118,13 +121,17 @@ class Survey:
         self._waiting -= 1
         if self._waiting:
             return
-        wanted = self._territories.within(self._region)
+        wanted = self._wanted()
         if self._failures:
             self._then(read_failed(self._failures, len(wanted)))
         elif all(part in self._answers for part in wanted.items()):
             self.go_on()
         else:
             self._rest("some keys are passing to another shard")
+
+    def _wanted(self) -> dict[GroupId, Intervals]:
+        groups = self._territories.within(self._region)
+        return {group: places for group, places in groups.items() if self._only is None or self._only(group)}
 
     def _rest(self, why: str) -> None:
         self._maps.want_newer()

@@ -53,11 +53,15 @@ class Topology:
 
     def nodes_of(self, where: Shard) -> tuple[str, ...]:
         """Who serves a shard, the leader first."""
-        leader = self._router.leader_of(where.group)
-        if leader is None:
-            leader = next(filter(self._router.reaches, where.nodes), where.nodes[0])
+        leader = self._leader(where)
         readers = where.nodes[: where.readers + 1]
         return leader, *(name for name in readers if name != leader and self._router.reaches(name))
+
+    def _leader(self, where: Shard) -> str:
+        """The shard's leader, or else a replica, which will know better."""
+        self._router.refresh_leader(where.group)
+        leader = self._router.leader_of(where.group)
+        return leader or next(filter(self._router.reaches, where.nodes), where.nodes[0])
 
     def parts(self) -> Iterator[Part]:
         """All shards that have slots."""
@@ -86,6 +90,10 @@ class Topology:
         if current is None or group is None or self._router.book.has(key):
             return None
         told, leader = "-MOVED", self._router.leader_of(group)
+        where = current.shards[self._maps.shard_of(key)]
+        # A replica that knows no leader keeps the request: replicas that guess would redirect in circles.
+        if self.node not in where.nodes:
+            leader = self._leader(where)
         if current.moves:
             place = current.space.place(key)
             if any(self._router.serves(move.target_group, place) for move in current.moves):
@@ -94,7 +102,7 @@ class Topology:
                 told, leader = "-ASK", self._who_took(current, group, place)
         if leader is None or leader == self.node or (reads and self._answers_reads(group)):
             return None
-        address = self.address(leader)
+        address = self.address(leader) if self._router.reaches(leader) else None
         # Without brackets around IPv6, as Redis has it: clients cut at the last colon and dial the rest.
         return None if address is None else f"{told} {current.space.slot(key)} {address[0]}:{address[1]}"
 
@@ -106,10 +114,11 @@ class Topology:
         known = {self._router.leader_of(where.group) for where in current.shards.values()}
         return leader if leader in known else None
 
-    def has_first_slot(self) -> bool:
-        """Whether this node leads the shard of slot 0."""
-        current = self._maps.current
-        return current is not None and self.node == self.nodes_of(current.shards[current.regions[0].shard])[0]
+    def leads(self, group: GroupId) -> bool:
+        """Whether this node answers for the group's keys. During an election every replica does, so that a
+        listing waits for the outcome or fails, and is never silently incomplete."""
+        leader = self._router.leader_of(group)
+        return leader == self.node or (leader is None and self.node in self._maps.members_of(group))
 
     def _answers_reads(self, group: GroupId) -> bool:
         current = self._maps.current

@@ -1,0 +1,125 @@
+"""Pipelines keep their order for each key, and a refused transaction changes nothing."""
+
+import hiredis
+import pytest
+
+from faultlab.runtime.resp.connection import RespConnection
+from faultlab.sharding.directory import changes
+from faultlab.sharding.placement.shard_map import SubSharded
+
+from ...fuzz.test_resp import Port, Socket
+from .shard_world import World
+from .test_rules import leader_of, rest
+
+
+class Client:
+    """One connection to a node."""
+
+    def __init__(self, world, door):
+        self.world, self.port, self.socket = world, Port(door), Socket()
+        self.reader, self.sent = hiredis.Reader(), 0
+        self.connection = RespConnection(self.port)
+        self.connection.connection_made(self.socket)
+
+    def send(self, *lines):
+        self.sent += len(lines)
+        self.connection.data_received("".join(f"{line}\n" for line in lines).encode())
+
+    def ask(self, *lines):
+        """All outstanding replies; of an error its code."""
+        self.send(*lines)
+        replies = []
+
+        def complete():
+            self.port.turn()
+            self.reader.feed(bytes(self.socket.out))
+            self.socket.out.clear()
+            while (reply := self.reader.gets()) is not False:
+                replies.append(str(reply).split()[0] if isinstance(reply, Exception) else reply)
+            return len(replies) == self.sent
+
+        self.world.wait(complete)
+        self.sent = 0
+        return replies
+
+
+@pytest.fixture(scope="module")
+def world():
+    world = World(shards=4, readers=1)
+    rest(world, 0.2)
+    return world
+
+
+def test_every_request_at_the_wrong_node_is_redirected(world):
+    for name in set(world.names) - {leader_of(world, b"price")}:
+        client = Client(world, world.map_doors[name])
+        assert client.ask("SET price old", "SET price new", "GET price") == ["MOVED"] * 3
+    assert world.ask("GET", "price") is None
+
+
+def test_a_replica_serves_reads_only_on_a_connection_that_asked_for_it(world):
+    maps = world.nodes["n0"].maps
+    door = world.map_doors[maps.members_of(maps.group_of(b"k"))[1]]
+    client = Client(world, door)
+    assert client.ask("READONLY", "GET k", "SET k v") == [b"OK", None, "MOVED"]
+    assert Client(world, door).ask("GET k") == ["MOVED"]
+    assert client.ask("READWRITE", "GET k") == [b"OK", "MOVED"]
+
+
+@pytest.mark.parametrize("doors", ["doors", "map_doors"])
+@pytest.mark.parametrize(("end", "reply"), [("EXEC", "EXECABORT"), ("DISCARD", b"OK")])
+def test_a_refused_transaction_has_not_happened(world, doors, end, reply):
+    client = Client(world, getattr(world, doors)[leader_of(world, b"stock")])
+    replies = client.ask("SET stock 10", "MULTI", "DECR stock", "DECR stock", end, "GET stock", "EXEC")
+    assert replies == [b"OK", b"OK", "ERR", "ERR", reply, b"10", "ERR"]
+
+
+def test_forwarded_writes_to_one_key_keep_their_order_while_its_shard_moves():
+    world = World(shards=2)
+    shard = world.nodes["n0"].maps.shard_of(b"k")
+    nodes = world.nodes["n0"].maps.current.shards[shard].nodes
+    (new,) = set(world.names) - set(nodes)
+    clients = [Client(world, door) for door in world.doors.values()]
+    world.order(lambda old: changes.begin_move(old, shard, (new, *nodes[:2]), "a test"))
+    world.wait(lambda: world.nodes[nodes[0]].maps.current.moves)
+    while world.nodes[nodes[0]].maps.current.moves:
+        assert clients[0].sent < 2000
+        for client in clients:
+            client.send("INCR k")
+        world.loop.call_later(0.001, lambda: None)
+        rest(world, 0.001)
+    for client in clients:
+        counts = client.ask()
+        assert counts == sorted(counts)
+
+
+def test_a_node_that_only_redirects_learns_of_a_new_leader():
+    world = World(shards=2)
+    maps = world.nodes["n0"].maps
+    nodes = maps.members_of(maps.group_of(b"k"))
+    (outsider,) = set(world.names) - set(nodes)
+    leader = world.nodes[nodes[0]].groups[maps.group_of(b"k")].node
+    rest(world, 0.1)
+    leader.changes.hand_over([nodes[2]])
+    rest(world, 0.05)
+    world.ask("GET", "k", at=outsider, by_map=True)
+    rest(world, 0.05)
+    assert world.ask("GET", "k", at=outsider, by_map=True).endswith(f".{nodes[2][1:]}:17000")
+
+
+@pytest.mark.parametrize("split_counter", [False, True])
+def test_each_node_lists_the_keys_that_it_leads(split_counter):
+    world = World(shards=3)
+    keys = [b"user:%d" % number for number in range(20)]
+    if split_counter:
+        world.order(lambda old: changes.set_rule(old, SubSharded(keys[0], 4)))
+        rest(world, 0.5)
+    for key in keys + keys[:1] * 20:
+        world.ask("INCR", key)
+    for name in world.names:
+        own = sorted(key for key in keys if leader_of(world, key) == name)
+        size, listed, (cursor, scanned) = Client(world, world.map_doors[name]).ask(
+            "DBSIZE", "KEYS user:*", "SCAN 0 COUNT 10000"
+        )
+        assert (size, sorted(listed), cursor, sorted(scanned)) == (len(own), own, b"0", own)
+        assert world.ask("DBSIZE", at=name) == len(keys)

@@ -1,0 +1,43 @@
+"""The wire type of empty and null replies.
+
+A `Result` does not say whether an empty collection is a map, a set or an array. The connection adds that from
+the command, because results are stored in sessions and must stay identical on members of all versions.
+"""
+
+from .encoder import Result
+from .handler import CommandSpec, Shape, Slot
+
+NULL_ARRAY = "*-1"
+"""RESP2's null array. Like a status line, it goes on the wire as it is."""
+_EMPTY_SET = "~0"
+
+
+def shape_of(spec: CommandSpec, args: list[bytes]) -> Shape | None:
+    """The shape of the reply to this request; None if the result can be encoded as it is."""
+    return None if spec.shape == "arrayIfCount" and len(args) == 2 else spec.shape
+
+
+def shaped(result: Result, shape: Shape | None, resp3: bool) -> Result:
+    """The result with the type that Redis gives it."""
+    if shape == "arrayIfCount":
+        return NULL_ARRAY if result is None and not resp3 else result
+    if shape is None or result not in ([], {}):
+        return result
+    if shape == "map":
+        return {}
+    return _EMPTY_SET if shape == "set" and resp3 else []
+
+
+class ShapedSlot:
+    """Applies `shaped` to a reply."""
+
+    __slots__ = ("_resp3", "_shape", "_slot")
+
+    def __init__(self, slot: Slot, shape: Shape, resp3: bool) -> None:
+        self._slot = slot
+        self._shape: Shape = shape
+        self._resp3 = resp3
+
+    def resolve(self, result: Result, member: str | None, term: int | None) -> None:
+        """As `Slot.resolve`."""
+        self._slot.resolve(shaped(result, self._shape, self._resp3), member, term)
