@@ -20,6 +20,11 @@ FORBIDDEN = re.compile(
 def unreachable(url: str, origin: str, error: httpx.TransportError) -> str:
     """Why no answer came from the API server of `origin` (a context, or the embedded world)."""
     cause = str(error) or type(error).__name__
+    if "certificate is not valid for" in cause:
+        return (
+            f"the certificate of the API server at {url} was issued for another name: "
+            f"set tls-server-name to that name in the cluster of {origin}"
+        )
     if "CERTIFICATE_VERIFY_FAILED" in cause:
         return (
             f"the API server at {url} shows a certificate that {origin} does not trust: the cluster was made "

@@ -3,14 +3,18 @@
 import asyncio
 import contextlib
 import threading
+import time
 from collections.abc import Callable, Iterator, Mapping
 from types import TracebackType
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.kube import Kube
 from faultlab_cli.transport import tls
-from faultlab_embedded.remote.client import ApiServer, PodName, listen
-from faultlab_kube.credentials import authorization
+from faultlab_embedded.remote.client import ApiServer, PodName, RemoteError, listen
+from faultlab_kube.credentials import CredentialsError, authorization, impersonation
+
+FRESH_S = 5.0
+"""How long the first login is reused."""
 
 
 def api_server(kube: Kube) -> ApiServer:
@@ -21,12 +25,26 @@ def api_server(kube: Kube) -> ApiServer:
     url = chosen.cluster["server"]
     context = tls(chosen) if url.startswith("https") else None
 
-    def headers() -> Mapping[str, str]:
-        """Read anew for each connection: tokens expire."""
-        said = authorization(chosen.user, chosen.user_now, context)()
-        return {} if said is None else {"Authorization": said}
+    def log_in() -> str | None:
+        try:
+            return authorization(chosen.user, chosen.user_now, context, chosen.cluster)()
+        except CredentialsError as error:
+            raise RemoteError(f"the credentials of {kube.origin} cannot be used: {error}") from error
 
-    return ApiServer(url, headers, context, chosen.cluster.get("proxy-url") or None)
+    try:
+        # A plugin may prompt, so it first runs before `exec` takes over the terminal.
+        first = log_in()
+    except RemoteError as error:
+        raise CliError(str(error)) from error
+    fresh_until = time.monotonic() + FRESH_S
+
+    def headers() -> Mapping[str, str]:
+        """Later connections log in again, because tokens expire."""
+        value = first if time.monotonic() < fresh_until else log_in()
+        return {} if value is None else {"Authorization": value}
+
+    proxy = chosen.cluster.get("proxy-url") or None
+    return ApiServer(url, headers, context, proxy, impersonation(chosen.user))
 
 
 class Forwarder:

@@ -7,7 +7,13 @@ from urllib.parse import urlsplit
 import httpx
 
 from faultlab_cli.errors import CliError
-from faultlab_kube.credentials import Authorization, CredentialsError, authorization, encryption
+from faultlab_kube.credentials import (
+    Authorization,
+    CredentialsError,
+    authorization,
+    encryption,
+    impersonation,
+)
 from faultlab_kube.kubeconfig import Chosen
 
 TIMEOUT = httpx.Timeout(10.0, connect=5.0)
@@ -41,11 +47,14 @@ def http_client(chosen: Chosen) -> httpx.Client:
         return httpx.Client(
             base_url=chosen.cluster["server"],
             verify=context,
-            auth=_Authorized(authorization(chosen.user, chosen.user_now, context)),
+            auth=_Authorized(authorization(chosen.user, chosen.user_now, context, chosen.cluster)),
+            headers=[(name.encode(), value.encode()) for name, value in impersonation(chosen.user)],
             timeout=TIMEOUT,
             trust_env=_trusts_environment(chosen),
             proxy=chosen.cluster.get("proxy-url") or None,
         )
+    except (httpx.InvalidURL, ImportError) as error:  # ImportError: a SOCKS proxy needs another package
+        raise CliError(f"the server or proxy of context {chosen.name} cannot be used: {error}") from error
     except (CredentialsError, ValueError) as error:
         raise CliError(f"the credentials of context {chosen.name} cannot be used: {error}") from error
 

@@ -6,20 +6,18 @@ credentials plugin that fails it tells nobody but its log.
 
 import base64
 import json
-import os
 import ssl
-import subprocess
 import tempfile
 import threading
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote, urlsplit
+
+from faultlab_kube.errors import CredentialsError as CredentialsError
+from faultlab_kube.plugin import run_plugin
 
 Document = dict[str, Any]
-
-
-class CredentialsError(Exception):
-    """They cannot be used; the message says why."""
 
 
 class Authorization:
@@ -48,74 +46,136 @@ class Authorization:
 
 
 def authorization(
-    user: Document, now: Callable[[], Document], context: ssl.SSLContext | None = None
+    user: Document,
+    now: Callable[[], Document],
+    context: ssl.SSLContext | None = None,
+    cluster: Document | None = None,
 ) -> Authorization:
     """Of a kubeconfig's user, as kubectl ranks what it has. `now` reads the same user again. `context` gets
-    the certificate that a plugin may give instead of a token. Raises CredentialsError."""
+    the certificate that a plugin may give instead of a token; `cluster` is for a plugin with
+    `provideClusterInfo`. Raises CredentialsError."""
     if file := user.get("tokenFile"):
         return Authorization(lambda: _bearer(_from_file(Path(file))))
     if token := user.get("token"):
         return Authorization(lambda: _bearer(newer) if (newer := now().get("token")) else "", _bearer(token))
     if described := user.get("exec"):
-        return Authorization(lambda: _from_plugin(described, context))
+        return Authorization(lambda: _from_plugin(described, cluster or {}, context))
     if user.get("username") and user.get("password"):
         pair = f"{user['username']}:{user['password']}".encode()
         return Authorization(lambda: f"Basic {base64.b64encode(pair).decode()}")
     if user.get("auth-provider"):
-        raise CredentialsError("auth-provider has left Kubernetes; use a credentials plugin (exec)")
+        raise CredentialsError("auth-provider is not supported; use a credential plugin (exec)")
     return Authorization(str)
 
 
-def _bearer(token: str) -> str:
-    return f"Bearer {token}"
+def _bearer(token: object) -> str:
+    # HTTP clients would reject it too, but they quote the secret in their error.
+    if not isinstance(token, str) or not (token.isascii() and token.strip().isprintable()):
+        raise CredentialsError("the token must be one line of ASCII text")
+    return f"Bearer {token.strip()}" if token.strip() else ""
 
 
 def _from_file(file: Path) -> str:
     try:
-        return file.read_text(encoding="utf-8").strip()
+        return file.read_text(encoding="utf-8-sig", errors="replace").strip()
     except OSError as error:
         raise CredentialsError(f"{file}: {error.strerror}") from error
 
 
-def _from_plugin(described: Document, context: ssl.SSLContext | None) -> str:
-    version = described.get("apiVersion") or "client.authentication.k8s.io/v1"
-    asked = {"apiVersion": version, "kind": "ExecCredential", "spec": {"interactive": False}}
-    given = {each["name"]: each["value"] for each in described.get("env") or []}
-    environment = os.environ | given | {"KUBERNETES_EXEC_INFO": json.dumps(asked)}
-    command = [described["command"], *(described.get("args") or [])]
+def _from_plugin(config: Document, cluster: Document, context: ssl.SSLContext | None) -> str:
+    command, output = config["command"], run_plugin(config, cluster)
     try:
-        ended = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-    except OSError as error:
-        raise CredentialsError(f"{command[0]}: {error.strerror}") from error
-    if ended.returncode:
-        said = ended.stderr.strip() or "it said nothing"
-        raise CredentialsError(f"{command[0]} ended with {ended.returncode}: {said}")
-    try:
-        status = json.loads(ended.stdout)["status"]
+        status = json.loads(output)["status"]
         token, certificate = status.get("token"), status.get("clientCertificateData")
         if certificate and context:
             _load(context, certificate.encode(), status["clientKeyData"].encode())
-    except (ValueError, KeyError, TypeError, AttributeError, ssl.SSLError) as error:
-        raise CredentialsError(f"{command[0]} gave no token, and no certificate with its key") from error
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError, ssl.SSLError) as error:
+        raise CredentialsError(f"{command} returned no token and no certificate with a key") from error
     if not (token or certificate):
-        raise CredentialsError(f"{command[0]} gave no token, and no certificate")
+        raise CredentialsError(f"{command} returned no token and no certificate")
     return _bearer(token) if token else ""
+
+
+def impersonation(user: Document) -> list[tuple[str, str]]:
+    """The headers for `as`, `as-uid`, `as-groups` and `as-user-extra`; a name may repeat.
+
+    Every request needs them, or it has the rights of the account behind the context. Raises CredentialsError.
+    """
+    headers = [("Impersonate-Uid", user["as-uid"])] if user.get("as-uid") else []
+    headers += [("Impersonate-Group", group) for group in user.get("as-groups") or ()]
+    for key, values in (user.get("as-user-extra") or {}).items():
+        headers += [(f"Impersonate-Extra-{quote(key, safe='')}", value) for value in values or ()]
+    if user.get("as"):
+        headers.insert(0, ("Impersonate-User", user["as"]))
+    elif headers:
+        raise CredentialsError("as-uid, as-groups and as-user-extra need `as`, the user to impersonate")
+    for _, value in headers:
+        if not value.isprintable() or value != value.strip():
+            raise CredentialsError(
+                f"cannot impersonate {value!r}: remove control characters and outer spaces"
+            )
+    return headers
+
+
+class _ServerNameContext(ssl.SSLContext):
+    """Uses `tls-server-name` instead of the API server's host, for SNI and to verify its certificate.
+
+    This is done here because kopf has no option for it, and httpx ignores its own behind a proxy.
+    """
+
+    host: str
+    server_name: str
+
+    def wrap_socket(self, *args: Any, **options: Any) -> ssl.SSLSocket:
+        return super().wrap_socket(*args, **self._with_server_name(options))
+
+    def wrap_bio(self, *args: Any, **options: Any) -> ssl.SSLObject:
+        return super().wrap_bio(*args, **self._with_server_name(options))
+
+    def _with_server_name(self, options: Document) -> Document:
+        # aiohttp also uses this context for an HTTPS proxy, which keeps its own name.
+        if (options.get("server_hostname") or "").rstrip(".") != self.host.rstrip("."):
+            return options
+        return {**options, "server_hostname": self.server_name}
+
+
+def _trust(cluster: Document, default: Callable[[], ssl.SSLContext]) -> ssl.SSLContext:
+    authority: Document = {}
+    if data := cluster.get("certificate-authority-data"):
+        authority["cadata"] = _decoded(data).decode()
+    elif file := cluster.get("certificate-authority"):
+        authority["cafile"] = file
+    context: ssl.SSLContext
+    if name := cluster.get("tls-server-name"):
+        context = _ServerNameContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.host = urlsplit(cluster["server"]).hostname or ""
+        context.server_name = name
+        if authority:
+            context.load_verify_locations(**authority)
+        else:
+            context.load_default_certs()
+    else:
+        context = ssl.create_default_context(**authority) if authority else default()
+    if not authority and cluster.get("insecure-skip-tls-verify"):
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+    return context
 
 
 def encryption(
     cluster: Document, user: Document, trusting: Callable[[], ssl.SSLContext] = ssl.create_default_context
 ) -> ssl.SSLContext:
-    """Whom to trust (`trusting` says it where the cluster does not), and the client's own certificate. Raises
-    OSError or ValueError for what is no certificate."""
-    if data := cluster.get("certificate-authority-data"):
-        context = ssl.create_default_context(cadata=_decoded(data).decode())
-    elif file := cluster.get("certificate-authority"):
-        context = ssl.create_default_context(cafile=file)
-    else:
-        context = trusting()
-        if cluster.get("insecure-skip-tls-verify"):
-            context.check_hostname = False
-            context.verify_mode = ssl.CERT_NONE
+    """The TLS settings of a context, with its client certificate. `trusting` supplies the authorities if the
+    cluster names none. Raises OSError or ValueError for an unusable certificate."""
+    try:
+        context = _trust(cluster, trusting)
+    except (OSError, ValueError) as error:
+        source = cluster.get("certificate-authority") or "certificate-authority-data"
+        raise ValueError(f"{source}: {error}") from error
+    # Verify as kubectl does. Python 3.13's strict mode rejects the certificates of older EKS clusters (no key
+    # identifiers) and of MicroK8s (no key usage); before 3.13, an intermediate authority was not enough.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if user.get("client-certificate") or user.get("client-certificate-data"):
         _load(context, _content(user, "client-certificate"), _content(user, "client-key"))
     return context

@@ -2,17 +2,22 @@
 relative to their file, `proxy-url`, and errors that say what to do."""
 
 import os
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
-import yaml
+from faultlab_kube import schema
+from faultlab_kube.errors import InputError
+from faultlab_kube.parsing import read_file
 
 Document = dict[str, Any]
 DEFAULT_FILE = Path("~/.kube/config")
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 """Where a pod finds its own."""
+_HOST = re.compile(r"([\w:%-]{1,63}(\.|$))+")
 _PATHS: dict[str, tuple[str, ...]] = {
     "cluster": ("certificate-authority",),
     "user": ("client-certificate", "client-key", "tokenFile"),
@@ -44,16 +49,10 @@ class Configured:
         self._given = file, environ
         self._source, document = _read(file, environ)
         self._current = document["current-context"]
-        try:
-            self._contexts = {each["name"]: each["context"] or {} for each in document["contexts"]}
-            self._clusters = {each["name"]: each["cluster"] for each in document["clusters"]}
-            self._users = {each["name"]: each["user"] or {} for each in document["users"]}
-            for cluster in self._clusters.values():
-                cluster["server"]
-        except (KeyError, TypeError, AttributeError) as error:
-            raise KubeconfigError(
-                f"{self._source} is not a kubeconfig: {error!r} is missing or wrong"
-            ) from error
+        self._contexts, self._clusters, self._users = (
+            {each.get("name") or "": each.get(kind) or {} for each in document[f"{kind}s"]}
+            for kind in ("context", "cluster", "user")
+        )
 
     def context(self, name: str | None) -> Chosen:
         """The context of this name (default: the current one); KubeconfigError names those there are."""
@@ -68,18 +67,14 @@ class Configured:
             raise KubeconfigError(f"{self._source} has no context {wanted!r}; it has {known}")
         context = self._contexts[wanted]
         try:
-            return Chosen(
-                name=wanted,
-                namespace=context.get("namespace") or "",
-                cluster=self._clusters[context.get("cluster")],
-                user=self._users[context["user"]] if context.get("user") else {},
-                user_now=lambda: self._user_now(wanted),
-            )
-        except KeyError as error:
-            raise KubeconfigError(
-                f"{self._source}: context {wanted} names {error}, which is not there; "
-                "mend it with `kubectl config set-context`"
-            ) from error
+            schema.check_types(context, schema.CONTEXT)
+            cluster = _entry(self._clusters, "cluster", context.get("cluster") or "")
+            user = _entry(self._users, "user", context["user"]) if context.get("user") else {}
+            _check_cluster(cluster)
+            _check_user(user)
+        except ValueError as error:
+            raise KubeconfigError(f"{self._source}: context {wanted}: {error}") from error
+        return Chosen(wanted, context.get("namespace") or "", cluster, user, lambda: self._user_now(wanted))
 
     def _user_now(self, context: str) -> Document:
         try:
@@ -113,42 +108,63 @@ def _read(file: Path | None, environ: Mapping[str, str]) -> tuple[str, Document]
     if not there:
         names = ", ".join(str(each) for each in files)
         raise KubeconfigError(
-            f"there is no kubeconfig at {names}; `make kind-up` makes a cluster and its context"
+            f"there is no kubeconfig at {names}; `make kind-up` creates a cluster and its context"
         )
     merged: Document = {"clusters": [], "users": [], "contexts": [], "current-context": ""}
     for each in there:
         document = _document(each.expanduser())
-        try:
-            for plural in ("clusters", "users", "contexts"):
-                merged[plural] += _new(merged[plural], document.get(plural) or [], each)
-        except (TypeError, AttributeError) as error:
-            raise KubeconfigError(f"{each} is not a kubeconfig: {error}") from error
+        for kind in _PATHS:
+            merged[f"{kind}s"] += _new(kind, merged[f"{kind}s"], document.get(f"{kind}s") or [], each)
         merged["current-context"] = merged["current-context"] or document.get("current-context") or ""
     return ", ".join(str(each) for each in there), merged
 
 
 def _document(file: Path) -> Document:
     try:
-        document = yaml.safe_load(file.read_bytes())
-    except (OSError, yaml.YAMLError) as error:
-        raise KubeconfigError(f"kubeconfig {file} cannot be read: {error}") from error
-    if document is not None and not isinstance(document, dict):
-        raise KubeconfigError(f"kubeconfig {file} is not a kubeconfig: it holds a {type(document).__name__}")
-    return document or {}
+        document: Document = next(iter(read_file(file)), {})
+        schema.check_types(document, schema.FILE)
+    except InputError as error:
+        raise KubeconfigError(f"kubeconfig {error}") from error
+    except ValueError as error:
+        raise KubeconfigError(f"{file} is not a kubeconfig: {error}") from error
+    return document
 
 
-def _new(known: list[Document], entries: list[Document], file: Path) -> list[Document]:
+def _new(kind: str, known: list[Document], entries: list[Document], file: Path) -> list[Document]:
     """The entries whose names are not known yet (the first file wins), with absolute paths."""
-    taken = {entry["name"] for entry in known}
+    taken = {entry.get("name") for entry in known}
     folder = file.expanduser().absolute().parent
-    fresh = [entry for entry in entries if isinstance(entry, dict) and entry.get("name") not in taken]
+    fresh = [entry for entry in entries if entry.get("name") not in taken]
     for entry in fresh:
-        for kind, fields in _PATHS.items():
-            inner = entry.get(kind) or {}
-            for field in fields:
-                if inner.get(field):
-                    inner[field] = str(folder / inner[field])
-        plugin = (entry.get("user") or {}).get("exec") or {}
-        if "/" in plugin.get("command", ""):
+        inner = entry.get(kind) or {}
+        for field in _PATHS[kind]:
+            if inner.get(field):
+                inner[field] = str(folder / inner[field])
+        if kind == "user" and (plugin := inner.get("exec")) and "/" in (plugin.get("command") or ""):
             plugin["command"] = str(folder / plugin["command"])
     return fresh
+
+
+def _entry(entries: Mapping[str, Document], kind: str, name: str) -> Document:
+    if name not in entries:
+        raise ValueError(f"its {kind} {name!r} is not defined; fix it with `kubectl config set-context`")
+    return entries[name]
+
+
+def _check_cluster(cluster: Document) -> None:
+    schema.check_types(cluster, schema.CLUSTER, "cluster")
+    server = urlsplit(cluster.get("server") or "")
+    if server.scheme not in ("http", "https") or not server.hostname or server.port == 0:
+        raise ValueError("cluster.server must be a URL such as https://HOST:6443")
+    for field, host in (("server", server.hostname), ("tls-server-name", cluster.get("tls-server-name"))):
+        if host and not _HOST.fullmatch(host):
+            raise ValueError(f"cluster.{field}: {host!r} is not a host name")
+
+
+def _check_user(user: Document) -> None:
+    schema.check_types(user, schema.USER, "user")
+    if plugin := user.get("exec"):
+        if not plugin.get("command"):
+            raise ValueError("user.exec.command is missing")
+        if not all(variable.get("name") for variable in plugin.get("env") or ()):
+            raise ValueError("an entry of user.exec.env has no name")

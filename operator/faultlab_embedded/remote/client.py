@@ -53,6 +53,8 @@ class ApiServer:
     headers: Callable[[], Mapping[str, str]]
     tls: ssl.SSLContext | None = None
     proxy: str | None = None
+    fixed_headers: Sequence[tuple[str, str]] = ()
+    """Sent with every request; a name may repeat, as Impersonate-Group does."""
 
     @contextlib.asynccontextmanager
     async def socket(
@@ -61,7 +63,8 @@ class ApiServer:
         """A WebSocket to a path. Raises RemoteError with the server's reason."""
         url = f"{self.url.rstrip('/')}{path}?{urlencode(query)}"
         options: dict[str, Any] = {"ssl": self.tls} if self.tls is not None else {}
-        async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=OPEN_WITHIN_S)) as http:
+        timeout = aiohttp.ClientTimeout(total=OPEN_WITHIN_S)
+        async with aiohttp.ClientSession(timeout=timeout, headers=self.fixed_headers) as http:
             try:
                 socket = await http.ws_connect(
                     url,

@@ -1,0 +1,212 @@
+"""Parses the YAML and JSON that users write: manifests, kubeconfigs and `--set` values.
+
+The result holds only JSON's types, so it can be sent to an API server as it is. As for kubectl, dates and
+times are text, and so are all keys. Anything else raises InputError. docs/limits.md lists the limits.
+"""
+
+import codecs
+import json
+import math
+import re
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, BinaryIO, Final
+
+import yaml
+
+from faultlab_kube.errors import InputError
+
+MAX_BYTES: Final = 8 * 2**20
+MAX_VALUES: Final = 200_000
+"""Keys, scalars, lists and mappings in one input, with aliases expanded."""
+MAX_DEPTH: Final = 100
+
+_TOO_LARGE: Final = f"more than {MAX_BYTES >> 20} MiB"
+_TOO_MANY: Final = f"more than {MAX_VALUES:,} values"
+_TOO_DEEP: Final = f"nested more than {MAX_DEPTH} levels deep"
+_SURROGATE: Final = re.compile("[\ud800-\udfff]")
+_NOT_SPACE: Final = re.compile(r"\S")
+
+
+def read_file(path: Path) -> list[Any]:
+    """The documents of a file."""
+    try:
+        with path.open("rb") as stream:
+            return read_stream(stream, str(path))
+    except OSError as error:
+        raise InputError(f"{path}: {error.strerror}") from error
+
+
+def read_stream(stream: BinaryIO, source: str) -> list[Any]:
+    """The documents of a stream in UTF-8 or, as PowerShell writes it, UTF-16. `source` names it in errors."""
+    content = stream.read(MAX_BYTES + 1)
+    if len(content) > MAX_BYTES:
+        raise InputError(f"{source}: {_TOO_LARGE}; split it into several files")
+    encoding = "UTF-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "UTF-8"
+    try:
+        text = content.decode(encoding)
+    except UnicodeDecodeError as error:
+        line = content.count(b"\n", 0, error.start) + 1
+        raise InputError(f"{source}, line {line}: not valid {encoding}; save the file as UTF-8") from error
+    return parse(text, source)
+
+
+def parse(text: str, source: str) -> list[Any]:
+    """The documents of a text, without the empty ones."""
+    text = text.lstrip("\ufeff")
+    documents = _parse_json(text, source) or _parse_yaml(text, source)
+    converter = _JsonConverter(source)
+    return [converter.convert(document) for document in documents if document is not None]
+
+
+def parse_value(text: str, source: str) -> Any:
+    """The only document of a text; None if it is empty."""
+    documents = parse(text, source)
+    if len(documents) > 1:
+        raise InputError(f"{source}: expected one YAML document, found {len(documents)}")
+    return documents[0] if documents else None
+
+
+def _parse_json(text: str, source: str) -> list[Any]:
+    """A series of JSON objects, as jq prints them; empty for any other text.
+
+    YAML 1.1 is not quite a superset of JSON: it takes 1e3 for text and rejects surrogate pairs.
+    """
+    documents: list[Any] = []
+    decoder, position = json.JSONDecoder(), 0
+    while (start := _NOT_SPACE.search(text, position)) and len(documents) <= MAX_VALUES:
+        if start[0] != "{":
+            return []
+        try:
+            document, position = decoder.raw_decode(text, start.start())
+        except RecursionError as error:
+            raise InputError(f"{source}: {_TOO_DEEP}") from error
+        except ValueError:
+            return []
+        documents.append(document)
+    return documents
+
+
+class _Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
+    """libyaml's parser if PyYAML was built with it: it is about ten times faster."""
+
+
+def _scalar(loader: Any, node: yaml.Node) -> Any:
+    text = loader.construct_scalar(node)
+    if ":" in text:
+        return text  # YAML 1.1 reads 12:30 as a number in base 60; kubectl does not.
+    try:
+        return yaml.SafeLoader.yaml_constructors[node.tag](loader, node)
+    except (ValueError, LookupError) as error:
+        problem = f"{text[:40]!r} is not a valid {node.tag.rpartition(':')[2]}; quote it if it is text"
+        raise yaml.MarkedYAMLError(problem=problem, problem_mark=node.start_mark) from error
+
+
+for _tag in ("timestamp", "value", "merge"):
+    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _Loader.construct_yaml_str)
+for _tag in ("int", "float", "bool"):
+    _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _scalar)
+
+
+def _parse_yaml(text: str, source: str) -> list[Any]:
+    if found := yaml.reader.Reader.NON_PRINTABLE.search(text):
+        line = text.count("\n", 0, found.start()) + 1
+        raise InputError(f"{source} is not YAML: line {line}: character U+{ord(found[0]):04X} is not allowed")
+    try:
+        _check_expansion(text, source)
+        return list(yaml.load_all(text, _Loader))
+    except RecursionError as error:  # a long chain of merge keys
+        raise InputError(f"{source}: {_TOO_DEEP}") from error
+    except yaml.MarkedYAMLError as error:
+        if "nesting depth" in str(error.problem):  # libyaml looks ahead, and may hit its own limit first
+            raise InputError(f"{source}: {_TOO_DEEP}") from error
+        raise InputError(f"{source} is not YAML: {_syntax_error(error, text)}") from error
+
+
+def _syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
+    problem = ", ".join(filter(None, (error.context, error.problem)))
+    if (mark := error.problem_mark) is None:
+        return problem
+    if text[mark.index : mark.index + 1] == "\t":
+        problem += "; indent with spaces, not tabs"
+    return f"line {mark.line + 1}, column {mark.column + 1}: {problem}"
+
+
+@dataclass(slots=True)
+class _Size:
+    values: int = 0
+    characters: int = 0
+
+
+def _check_expansion(text: str, source: str) -> None:
+    """Measures the documents from the parser's events, before anything is built: a few lines of aliases can
+    expand to gigabytes, and deep nesting overflows the C stack."""
+    values = characters = 0
+    anchors: dict[str | None, _Size] = {}
+    parents: list[tuple[str | None, _Size]] = []
+    for event in yaml.parse(text, _Loader):
+        problem = ""
+        if isinstance(event, yaml.ScalarEvent):
+            values, characters = values + 1, characters + len(event.value)
+            if event.anchor:
+                anchors[event.anchor] = _Size(1, len(event.value))
+        elif isinstance(event, yaml.CollectionStartEvent):
+            parents.append((event.anchor, _Size(values, characters)))
+            values += 1
+            if len(parents) > MAX_DEPTH:
+                problem = _TOO_DEEP
+        elif isinstance(event, yaml.CollectionEndEvent):
+            anchor, before = parents.pop()
+            anchors[anchor] = _Size(values - before.values, characters - before.characters)
+        elif isinstance(event, yaml.DocumentStartEvent):
+            anchors.clear()
+        elif isinstance(event, yaml.AliasEvent):
+            if size := anchors.get(event.anchor):
+                values, characters = values + size.values, characters + size.characters
+            elif any(anchor == event.anchor for anchor, _ in parents):
+                problem = f"the alias *{event.anchor} contains itself"
+        if values > MAX_VALUES or characters > MAX_BYTES:
+            problem = _TOO_MANY if values > MAX_VALUES else _TOO_LARGE
+            problem += " once its aliases are expanded" if any(anchors) else ""
+        if problem:
+            raise InputError(f"{source}, line {event.start_mark.line + 1}: {problem}")
+
+
+class _JsonConverter:
+    """Copies parsed values into JSON's types. No two places of the copy share an object, as aliases do."""
+
+    def __init__(self, source: str) -> None:
+        self._source = source
+        self._values = 0
+
+    def convert(self, value: Any, path: tuple[str | int, ...] = ()) -> Any:
+        self._values += 1
+        if self._values > MAX_VALUES:
+            raise InputError(f"{self._source}: {_TOO_MANY}")
+        if isinstance(value, dict | list | tuple) and len(path) >= MAX_DEPTH:
+            raise InputError(f"{self._source}: {_TOO_DEEP}")
+        if isinstance(value, dict):
+            fields = ((self._key(key, path), inner) for key, inner in value.items())
+            return {key: self.convert(inner, (*path, key)) for key, inner in fields}
+        if isinstance(value, list | tuple):
+            return [self.convert(inner, (*path, index)) for index, inner in enumerate(value)]
+        if isinstance(value, bytes):  # !!binary
+            value = value.decode(errors="surrogateescape")
+        if problem := _scalar_problem(value):
+            field = "".join(f"[{part}]" if isinstance(part, int) else f".{part[:64]}" for part in path)
+            raise InputError(f"{self._source}: {field.removeprefix('.') or 'the value'} {problem}")
+        return value
+
+    def _key(self, key: Any, path: tuple[str | int, ...]) -> str:
+        key = self.convert(key, path)
+        return key if isinstance(key, str) else json.dumps(key)
+
+
+def _scalar_problem(value: Any) -> str:
+    if isinstance(value, str):
+        return "is not valid Unicode text" if not value.isascii() and _SURROGATE.search(value) else ""
+    if isinstance(value, float):
+        return "" if math.isfinite(value) else f"is {value}: write a finite number, or quote it if it is text"
+    if isinstance(value, int):
+        return "" if value.bit_length() <= 64 else "does not fit in 64 bits: quote it if it is text"
+    return "" if value is None else f"is a {type(value).__name__}, which JSON cannot represent"
