@@ -9,9 +9,9 @@ from typing import Any
 
 import msgspec
 from rich.console import Console
-from rich.markup import escape
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 from rich.table import Table
+from rich.text import Text
 
 from faultlab.sim.campaign import Tally, run_campaign
 from faultlab.sim.case import CASE_FILE, DIAGRAM_FILE, TRACE_FILE, Case, read_case, shrink_case, write_case
@@ -145,7 +145,9 @@ def _explain_failures(console: Console, campaign: Campaign, tally: Tally) -> Non
 
 def _explain(console: Console, system: str, case: Case, outcome: Outcome, folder: Path, shrunk: bool) -> None:
     """Says what broke, shrinks the run and writes its files."""
-    console.print(f"[red]Seed {case.seed} failed:[/] {escape(outcome.violation or '')}", soft_wrap=True)
+    console.print(
+        Text.assemble((f"Seed {case.seed} failed: ", "red"), outcome.violation or ""), soft_wrap=True
+    )
     if not outcome.hash:
         rule = f" --break-rule {case.rule}" if case.rule else ""
         console.print(f"  It cannot be traced. See it: faultlab sim {system} --replay {case.seed}{rule}")
@@ -160,7 +162,7 @@ def _explain(console: Console, system: str, case: Case, outcome: Outcome, folder
         )
     _write(console, folder, case, outcome.violation)
     again = f"faultlab sim {system} --case {shlex.quote(str(folder / CASE_FILE))}"
-    console.print(f"  again    {escape(again)}", soft_wrap=True)
+    console.print(f"  again    {again}", soft_wrap=True)
 
 
 def _write(console: Console, folder: Path, case: Case, told: str | None = None) -> None:
@@ -170,9 +172,9 @@ def _write(console: Console, folder: Path, case: Case, told: str | None = None) 
     except OSError as error:
         raise CliError(f"the run cannot be written to {folder}: {error.strerror}; give --out DIR") from error
     if written.violation != told:
-        console.print(f"  breaks   {escape(written.violation or 'every promise held')}", soft_wrap=True)
-    console.print(f"  words    {escape(str(folder / TRACE_FILE))}", soft_wrap=True)
-    console.print(f"  diagram  {escape(str(folder / DIAGRAM_FILE))}", soft_wrap=True)
+        console.print(f"  breaks   {written.violation or 'every promise held'}", soft_wrap=True)
+    console.print(f"  words    {folder / TRACE_FILE}", soft_wrap=True)
+    console.print(f"  diagram  {folder / DIAGRAM_FILE}", soft_wrap=True)
 
 
 def _print_summary(console: Console, campaign: Campaign, tally: Tally, elapsed_s: float) -> None:
@@ -198,12 +200,12 @@ def _print_summary(console: Console, campaign: Campaign, tally: Tally, elapsed_s
     if tally.failed:
         return
     for line in missed:
-        console.print(f"  [yellow]never reached[/]  {escape(line)}", soft_wrap=True)
+        console.print(Text.assemble(("  never reached  ", "yellow"), line), soft_wrap=True)
     if campaign.all_marks and missed:
         never = "1 situation was" if len(missed) == 1 else f"{len(missed)} situations were"
-        console.print(f"[red]{never} never reached.[/]")
+        console.print(f"{never} never reached.", style="red")
     else:
-        console.print("[green]Every promise held.[/]")
+        console.print("Every promise held.", style="green")
 
 
 def _numbers(campaign: Campaign, tally: Tally, elapsed_s: float, missed: Sequence[str]) -> dict[str, Any]:

@@ -101,7 +101,7 @@ def compare(
         console.print(f"  and {len(changes) - MOST_CHANGES} more settings, which the page has")
     _print(console, "what came of it", numbers)
     console.print(f"\n  compared with {before}", soft_wrap=True)
-    console.print(f"  both on one axis  [bold]{page}[/]", soft_wrap=True)
+    console.print(Text.assemble("  both on one axis  ", (str(page), "bold")), soft_wrap=True)
     if browser_at_hand() if open_page is None else open_page:
         webbrowser.open(page.absolute().as_uri())
     return page

@@ -3,6 +3,8 @@
 from enum import StrEnum
 from typing import Any
 
+from faultlab_cli.escaping import escape_json
+
 
 class Output(StrEnum):
     """What `--output` takes."""
@@ -20,7 +22,7 @@ def show(document: Any, output: Output) -> None:
     if output is Output.yaml:
         typer.echo(to_yaml(msgspec.to_builtins(document)), nl=False)
     else:
-        typer.echo(msgspec.json.format(msgspec.json.encode(document), indent=2).decode())
+        typer.echo(escape_json(msgspec.json.format(msgspec.json.encode(document), indent=2).decode()))
 
 
 def to_yaml(document: Any) -> str:

@@ -8,6 +8,7 @@ from urllib.parse import quote, urlsplit
 
 from faultlab.contract.run import VerdictDocument
 from faultlab_cli.artifacts import REPORT_FILE
+from faultlab_cli.escaping import escape_controls, single_line
 from faultlab_cli.junit import reasons_not_to_count
 from faultlab_operator.scenario.gist import gist, outcome
 
@@ -17,7 +18,7 @@ MAX_CELL: Final = 300
 """Characters of what a check says; the report has it whole."""
 
 _ONLY_HERE: Final = frozenset({"localhost", "127.0.0.1", "::1"})
-_SPECIAL: Final = re.compile(r"([\\`*_\[\]<>|#~])")
+_SPECIAL: Final = re.compile(r"([\\`*_\[\]<>|#~&$])")
 
 
 def of_verdict(verdict: VerdictDocument, folder: Path, page: str | None, environ: Mapping[str, str]) -> str:
@@ -50,7 +51,9 @@ def _lines(verdict: VerdictDocument) -> Iterator[str]:
 def _report(file: Path, page: str | None, environ: Mapping[str, str]) -> str:
     """A link that others can follow, else where the file is."""
     address = page if page and urlsplit(page).hostname not in _ONLY_HERE else _kept_by_ci(file, environ)
-    return f"[{REPORT_FILE}]({address})" if address else f"`{file}`"
+    if address:
+        return f"[{REPORT_FILE}]({quote(address, safe=':/?#[]@&=+%,;')})"
+    return _text(str(file)) if "`" in str(file) else f"`{single_line(str(file))}`"
 
 
 def _kept_by_ci(file: Path, environ: Mapping[str, str]) -> str | None:
@@ -70,4 +73,4 @@ def _kept_by_ci(file: Path, environ: Mapping[str, str]) -> str | None:
 
 def _text(text: str) -> str:
     """In one line, and without a meaning in Markdown."""
-    return _SPECIAL.sub(r"\\\1", " ".join(text.split()))
+    return _SPECIAL.sub(r"\\\1", escape_controls(" ".join(text.split())))

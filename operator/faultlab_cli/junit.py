@@ -14,6 +14,7 @@ from xml.etree import ElementTree
 import msgspec
 
 from faultlab.contract.run import SIMULATION, CheckRecord, VerdictDocument
+from faultlab_cli.escaping import escape_controls
 
 COUNTS: Final = "the run counts"
 """The test case of what must be so for a run to prove anything: the fault stood, there was enough load."""
@@ -114,7 +115,7 @@ def _document(
         for name, value in facts.items():
             ElementTree.SubElement(properties, "property", name=_clean(name), value=_clean(value))
     for case in cases:
-        named = {"classname": f"faultlab.{scenario}", "name": _clean(case.name)}
+        named = {"classname": _clean(f"faultlab.{scenario}"), "name": _clean(case.name)}
         element = ElementTree.SubElement(suite, "testcase", named, time=f"{case.time_ms / 1000:.3f}")
         if case.outcome is not None:
             about = {"type": _TYPES[case.outcome], "message": _clean(case.message)}
@@ -130,4 +131,4 @@ def _document(
 
 
 def _clean(text: str) -> str:
-    return _FORBIDDEN.sub("\ufffd", text)
+    return _FORBIDDEN.sub("\ufffd", escape_controls(text))

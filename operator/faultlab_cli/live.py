@@ -18,6 +18,7 @@ from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import CutEdge, LiveView, RunEvent
 from faultlab.contract.wording import weighed
+from faultlab_cli.escaping import escape_controls, single_line
 
 PHASES = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check")
 STARTING = ("Pending", "Deploy", "Healthy")
@@ -42,7 +43,7 @@ class LiveScreen:
     """Holds what a redraw needs beyond the last view: recent throughput."""
 
     def __init__(self, title: str) -> None:
-        self._title = title
+        self._title = escape_controls(title)
         self._throughput: deque[float] = deque(maxlen=SPARK_SECONDS)
         self._second = -1
 
@@ -54,7 +55,7 @@ class LiveScreen:
             Text(),
             Columns([_members(view), _side(view, list(self._throughput))], padding=(0, 4)),
         )
-        return Panel(body, title=f"[bold]{self._title}[/]", title_align="left", border_style="dim")
+        return Panel(body, title=Text(self._title, style="bold"), title_align="left", border_style="dim")
 
     def _remember(self, view: LiveView) -> None:
         second = view.elapsed_ms // 1000
@@ -95,7 +96,7 @@ def _print_event(console: Console, event: RunEvent) -> None:
     )
     moment = Text(clock[:-3], style="dim")
     style = EVENT_STYLES.get(event.type, "yellow" if event.source == "member" else "default")
-    message = Text(event.message, style=ALARM_STYLE if event.weight == "alarm" else style)
+    message = Text(single_line(event.message), style=ALARM_STYLE if event.weight == "alarm" else style)
     if not console.is_terminal:
         console.print(Text("  ").join((moment, message)), soft_wrap=True)
         return

@@ -9,6 +9,7 @@ import typer
 
 from faultlab_cli import lazily
 from faultlab_cli.errors import CliError
+from faultlab_cli.escaping import escape_controls
 from faultlab_cli.pipes import EXIT_CLOSED, ReaderGone
 
 COMMANDS: lazily.Sections = {
@@ -84,7 +85,10 @@ def main() -> None:
         sys.exit(INTERRUPTED)
     except ReaderGone:
         sys.exit(EXIT_CLOSED)
-    except Exception:
+    except Exception as error:
+        if isinstance(error, OSError) and error.filename:  # a path that is too long, or not ours to read
+            _tell(CliError(f"{error.filename}: {error.strerror}"))
+            sys.exit(2)
         from rich.console import Console
 
         # Python's own exit code 1 would read as the verdict Fail.
@@ -94,4 +98,6 @@ def main() -> None:
 
 def _tell(error: CliError) -> None:
     name = typer.style("faultlab: ", fg=typer.colors.RED)
-    typer.echo(f"{name}{error}", err=True, color=False if os.environ.get("NO_COLOR") else None)
+    typer.echo(
+        name + escape_controls(str(error)), err=True, color=False if os.environ.get("NO_COLOR") else None
+    )

@@ -5,6 +5,8 @@ from typing import Any, Protocol
 
 import typer
 
+from faultlab_cli.escaping import escape_controls, escape_json
+
 
 class Printer(Protocol):
     """The part of rich's Console that such commands use."""
@@ -27,7 +29,7 @@ class Plain:
         self._stderr = stderr
 
     def print(self, *objects: Any, **_: bool | None) -> None:
-        typer.echo(" ".join(map(str, objects)), err=self._stderr)
+        typer.echo(escape_controls(" ".join(map(str, objects))), err=self._stderr)
 
     def print_json(self, *, data: Any = None) -> None:
-        typer.echo(json.dumps(data, indent=2, ensure_ascii=False), err=self._stderr)
+        typer.echo(escape_json(json.dumps(data, indent=2, ensure_ascii=False)), err=self._stderr)

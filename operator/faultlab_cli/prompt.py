@@ -16,6 +16,7 @@ from faultlab.contract.ports import CLIENT_PORT
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.resp.inline import split_words
 from faultlab_cli.errors import CliError
+from faultlab_cli.escaping import escape_controls
 from faultlab_cli.kube import Kube
 from faultlab_cli.remote import Forwarder
 from faultlab_embedded.remote.client import PodName
@@ -25,7 +26,18 @@ ANSWER_TIMEOUT_S = 15.0
 STATUSES = (b"OK", b"PONG", b"QUEUED", b"RESET")
 """Shown without quotes: the parser does not tell them from values."""
 ENDINGS = ("quit", "exit")
-HELP = "Try SET greeting hello, GET greeting, INCR visits, INFO, COMMAND LIST; Ctrl-D ends."
+HINT = "Try SET greeting hello, then GET greeting. Type help for more, Ctrl-D to quit."
+HELP = """\
+Type Redis commands, one per line. Quote values that contain spaces.
+  SET greeting "hello world"   write a key (add EX 10 to expire it after 10 seconds)
+  GET greeting                 read it
+  DEL greeting                 delete it
+  INCR visits                  add 1 to a counter
+  INFO                         show the state of this member
+  COMMAND LIST                 list every command that this store supports
+  help, ?                      show this text
+  quit, exit, Ctrl-D           leave the prompt
+Commands take the same arguments as in Redis: https://redis.io/commands"""
 
 
 class NoAnswer(Exception):
@@ -144,14 +156,16 @@ def converse(
     store.open()
     try:
         if command:
-            return _turn(store, [word.encode() for word in command], console, terminal=False)
+            return _turn(
+                store, [word.encode(errors="surrogateescape") for word in command], console, terminal=False
+            )
         terminal = lines is None and sys.stdin.isatty()
         if terminal:
-            console.print(f"Connected to {store.member}. {HELP}", style="dim", highlight=False)
+            console.print(f"Connected to {store.member}. {HINT}", style="dim", highlight=False)
         code = 0
         for line in lines or (_typed(store) if terminal else iter(sys.stdin)):
             try:
-                words = split_words(line.encode())
+                words = split_words(line.encode(errors="surrogateescape"))
             except ProtocolError as error:
                 console.print(Text(f"(not sent) {error}", style="yellow"))
                 continue
@@ -191,6 +205,9 @@ def _reopen(store: Store, console: Console, *, terminal: bool) -> None:
 
 
 def _turn(store: Store, words: Sequence[bytes], console: Console, *, terminal: bool) -> int:
+    if words[0].lower() in (b"help", b"?"):
+        console.print(HELP, soft_wrap=True, highlight=False, markup=False)
+        return 0
     try:
         if not store.connected:
             _reopen(store, console, terminal=terminal)
@@ -206,13 +223,14 @@ def _turn(store: Store, words: Sequence[bytes], console: Console, *, terminal: b
         console.print(Text(f"(not sent) {error}", style="yellow"), soft_wrap=True)
         return 1
     if terminal:
-        text = Text("\n".join(shown(reply)))
+        text = Text(escape_controls("\n".join(shown(reply))))
         if by:
             text.append(f"   {by}", style="dim")
         console.print(text, soft_wrap=True, highlight=False)
     else:
         for line in plain(reply):
-            console.print(line, soft_wrap=True, highlight=False, markup=False)
+            # A program that reads the pipe needs the value unchanged.
+            print(escape_controls(line) if console.is_terminal else line, file=console.file, flush=True)
     return int(isinstance(reply, hiredis.ReplyError))
 
 

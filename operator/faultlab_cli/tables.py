@@ -7,6 +7,7 @@ from typing import Any
 import httpx
 
 from faultlab_cli.errors import CliError
+from faultlab_cli.escaping import single_line
 from faultlab_cli.kube import TABLE, ApiError, Document, Kube
 from faultlab_cli.plain import Printer
 from faultlab_cli.pointing import Pointed
@@ -166,4 +167,4 @@ def print_lines(console: Printer, lines: Sequence[Sequence[str]], wide: Sequence
 
 
 def cell(value: Any) -> str:
-    return "" if value is None else str(value)
+    return "" if value is None else single_line(str(value))

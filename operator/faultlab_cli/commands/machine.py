@@ -17,7 +17,7 @@ def doctor(
     from faultlab_cli.console import PipedConsole
     from faultlab_cli.doctor import run_doctor
 
-    raise typer.Exit(run_doctor(PipedConsole(), as_json, output))
+    raise typer.Exit(run_doctor(PipedConsole(markup=True), as_json, output))
 
 
 def version(output: Annotated[Output, output_option("version")] = Output.table) -> None:

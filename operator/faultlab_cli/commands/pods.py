@@ -1,11 +1,13 @@
 """`faultlab connect`, `exec` and `port-forward`: into the pods, by way of the API server."""
 
+import re
 from typing import Annotated
 
 import typer
 
 from faultlab_cli import completing
 from faultlab_cli.errors import CliError
+from faultlab_cli.escaping import escape_controls
 from faultlab_cli.options import Context, Kubeconfig, Namespace, WorldOption
 
 
@@ -79,7 +81,7 @@ def port_forward(
     from faultlab_embedded.remote.client import PodName
 
     local, _, remote = port.rpartition(":")
-    if not remote.isdigit() or not (local or "0").isdigit() or max(int(remote), int(local or 0)) > 65535:
+    if not re.fullmatch(r"(\d{0,5}:)?\d{1,5}", port) or max(int(remote), int(local or 0)) > 65535:
         raise CliError(f"{port!r} is no port: write for example 7000, or 6379:7000")
     kube = existing(world, kubeconfig, context)
     target = PodName(namespace or kube.namespace, pod)
@@ -87,7 +89,10 @@ def port_forward(
         wanted = int(local or remote)
         try:
             leading = forwarder.port(
-                target, int(remote), local_port=wanted, failed=lambda why: typer.echo(why, err=True)
+                target,
+                int(remote),
+                local_port=wanted,
+                failed=lambda why: typer.echo(escape_controls(why), err=True),
             )
             here = opened.enter_context(leading)
         except OSError as error:

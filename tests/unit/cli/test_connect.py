@@ -146,3 +146,15 @@ def test_replies_read_as_in_redis_cli() -> None:
     assert shown(None) == ["(nil)"]
     assert shown(hiredis.ReplyError("ERR no")) == ["(error) ERR no"]
     assert shown([b"a", [1, None], []]) == ['1) "a"', "2) 1) (integer) 1", "   2) (nil)", "3) (empty array)"]
+
+
+@pytest.mark.parametrize("line", ["help", "HELP set", "?"])
+async def test_help_is_answered_by_the_prompt(members: Members, line: str) -> None:
+    code, output = await talk(members, [line])
+    assert code == 0
+    assert "COMMAND LIST" in output
+
+
+async def test_a_pipe_gets_values_unchanged(members: Members) -> None:
+    members.values[b"k"] = b"a\tb:key:\x07[/x]"
+    assert await talk(members, [], "GET", "k") == (0, "a\tb:key:\x07[/x]\n")
