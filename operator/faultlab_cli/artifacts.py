@@ -12,6 +12,7 @@ from faultlab_cli.operator_pod import OperatorPod
 
 EXIT_CODES = {"Pass": 0, "Fail": 1, "Inconclusive": 2}
 VERDICT_FILE = "verdict.json"
+HISTORY_FILE = "history.ndjson"
 REPORT_FILE = "report.html"
 
 
@@ -37,5 +38,5 @@ def verdict_in(folder: Path) -> VerdictDocument | None:
         return None
     try:
         return msgspec.json.decode(file.read_bytes(), type=VerdictDocument)
-    except msgspec.DecodeError as error:
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise CliError(f"{file} is not a verdict of this version of Faultlab: {error}") from error

@@ -16,7 +16,7 @@ from rich.console import Console
 
 from faultlab.contract.run import RunList, RunSummary
 from faultlab_cli import artifacts, ci, comparing
-from faultlab_cli.artifacts import EXIT_CODES, REPORT_FILE
+from faultlab_cli.artifacts import EXIT_CODES, HISTORY_FILE, REPORT_FILE, VERDICT_FILE
 from faultlab_cli.browsing import browser_at_hand
 from faultlab_cli.documents import Output, show
 from faultlab_cli.errors import CliError
@@ -59,16 +59,20 @@ def fetch(
     papers: ci.Papers = ci.NONE,
     page_of: Callable[[str], str | None] = lambda _: None,
     compare_with: str | None = None,
+    skip_refused: bool = True,
 ) -> int:
     """Fetches the files of a run (default: the last of this name that is over), prints its verdict and
     opens its report, where there is a browser (`open_page` None) or in any case (True).
 
     `page_of` says at which address the report of a run with this uid stands, for `papers`. With
     `compare_with` (see `_earlier`) both runs are shown side by side. Returns the verdict's exit code (2 where
-    there is none). Raises CliError where there is no such run.
+    there is none). `skip_refused` passes over attempts that were refused before they started. Raises CliError
+    if there is no such run.
     """
     runs = _runs(operator, namespace=namespace, name=name)
     run = _choose(runs, name, namespace, uid, operator.options)
+    if skip_refused and not uid:
+        run = _last_started(runs, run, console)
     before = None if compare_with is None else _earlier(operator, runs, run, compare_with)
     folder = out or _folder(run)
     artifacts.fetch(operator, f"/v1/runs/{run.uid}", run.files, folder)
@@ -91,6 +95,24 @@ def fetch(
     return EXIT_CODES[verdict.verdict]
 
 
+def _was_refused(run: RunSummary) -> bool:
+    """Whether the operator rejected the scenario before starting it, as it does for a mistyped field."""
+    return run.phase == "Done" and not run.files.keys() & {VERDICT_FILE, HISTORY_FILE}
+
+
+def _last_started(runs: Sequence[RunSummary], latest: RunSummary, console: Console) -> RunSummary:
+    started = [run for run in runs if run.ended_at is not None and not _was_refused(run)]
+    if not started or not _was_refused(latest):
+        return latest
+    console.print(
+        f"The latest attempt did not run (--run {latest.uid[:SHORT_UID]} shows why). "
+        f"Showing run {started[-1].uid[:SHORT_UID]}, the last one that did.",
+        style="yellow",
+        soft_wrap=True,
+    )
+    return started[-1]
+
+
 def _folder(run: RunSummary) -> Path:
     return artifacts.default_folder(run.name, datetime.fromisoformat(run.started_at))
 
@@ -100,7 +122,7 @@ def _earlier(operator: OperatorPod, runs: Sequence[RunSummary], run: RunSummary,
     their uid or its beginning, or by a folder. Raises CliError where there is none."""
     if Path(wanted).is_dir():
         return comparing.earlier_run(wanted, run.name)
-    judged = [each for each in runs if each.verdict is not None and each.uid != run.uid]
+    judged = [each for each in runs if VERDICT_FILE in each.files and each.uid != run.uid]
     if wanted == comparing.LAST:
         found = [each for each in judged if each.started_at < run.started_at][-1:]
     else:

@@ -172,3 +172,16 @@ def test_a_browser_is_opened_for_a_person_before_a_screen_only(
     monkeypatch.setattr(sys, "platform", "linux")
     monkeypatch.setattr(sys.stdout, "isatty", lambda: terminal)
     assert browser_at_hand(environ) is expected
+
+
+def test_a_refused_attempt_does_not_hide_the_last_real_run(lab: Cluster, tmp_path: Path) -> None:
+    mistyped = run("dddd4444-x", 4, verdict="Inconclusive", reasons=["unknown field"], files={})
+    lab.answers[proxied("v1/runs")] = {"runs": [run("aaaa2222-x", 2), mistyped]}
+    code, output = fetch(lab, tmp_path / "default")
+    assert code == 1
+    assert "(--run dddd4444 shows why). Showing run aaaa2222" in output
+    assert "unknown field" in fetch(lab, tmp_path / "named", uid="dddd")[1]
+    gate: dict[str, Any] = {"uid": None, "out": tmp_path / "gate", "open_page": False, "skip_refused": False}
+    assert reports.fetch(OperatorPod(lab.kube()), Console(quiet=True), "s", namespace="ns", **gate) == 2
+    lab.answers[proxied("v1/runs")] = {"runs": [mistyped]}
+    assert "unknown field" in fetch(lab, tmp_path / "only")[1]
