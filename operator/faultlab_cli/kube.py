@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import httpx
 
@@ -64,9 +65,13 @@ class Resource:
     categories: frozenset[str] = frozenset()
     """Names under which several kinds are shown at once, such as `all`."""
 
+    @property
+    def api_version(self) -> str:
+        return f"{self.group}/{self.version}" if self.group else self.version
+
     def path(self, namespace: str | None, name: str | None = None) -> str:
-        api_version = f"{self.group}/{self.version}" if self.group else self.version
-        return wire.path(api_version, self.plural, namespace if self.namespaced else None, name)
+        namespace, name = (part and quote(check_name(part), safe=":@") for part in (namespace, name))
+        return wire.path(self.api_version, self.plural, namespace if self.namespaced else None, name)
 
 
 class Kube:
@@ -99,13 +104,15 @@ class Kube:
 
     def request(self, method: str, path: str, **options: Any) -> httpx.Response:
         """One request; raises ApiError for a refusal, Unreachable where the server is not reached."""
-        timeout = options.pop("timeout", httpx.USE_CLIENT_DEFAULT)
-        request = self._client.build_request(method, path, timeout=timeout, **options)
+        request = self._build(method, path, options)
         with self._told():
             return self._accepted(self._send(request))
 
     def get(self, path: str, **options: Any) -> Any:
-        return self.request("GET", path, **options).json()
+        try:
+            return self.request("GET", path, **options).json()
+        except ValueError as error:
+            raise CliError(f"{self.origin} did not answer {path} with JSON: is it an API server?") from error
 
     def find(self, path: str) -> Document | None:
         """The object at the path, or None where there is none."""
@@ -160,14 +167,19 @@ class Kube:
     @contextmanager
     def stream(self, path: str, **options: Any) -> Iterator[httpx.Response]:
         """A long answer: logs, a watch, an artifact. What breaks it off while it is read is Unreachable."""
-        timeout = options.pop("timeout", httpx.USE_CLIENT_DEFAULT)
-        request = self._client.build_request("GET", path, timeout=timeout, **options)
+        request = self._build("GET", path, options)
         with self._told():
             response = self._send(request, stream=True)
             try:
                 yield self._accepted(response)
             finally:
                 response.close()
+
+    def _build(self, method: str, path: str, options: dict[str, Any]) -> httpx.Request:
+        try:
+            return self._client.build_request(method, path, **options)
+        except (httpx.InvalidURL, UnicodeError) as error:
+            raise CliError(f"cannot request {path[:200]!r}: {error}") from error
 
     def _send(self, request: httpx.Request, *, stream: bool = False) -> httpx.Response:
         """A credentials plugin runs in here."""
@@ -218,10 +230,23 @@ class Kube:
         for resource in self._group(group, version):
             if resource.kind == kind:
                 return resource
-        what = f"{api_version} {kind}"
+        raise CliError(self._unknown_kind(str(api_version), str(kind)))
+
+    def _unknown_kind(self, api_version: str, kind: str) -> str:
+        """Tells a typo in kind or apiVersion from CRDs that are not installed."""
+        group = api_version.rpartition("/")[0]
+        known = list(self._discovered())
+        in_group = [resource for resource in known if resource.group == group]
+        if group == OWN_GROUP and not in_group:
+            return refusals.not_installed(self.origin, f"{api_version} {kind}")
+        message = f"{self.origin} does not know {api_version} {kind}"
+        by_name = {name: resource for resource in (*known, *in_group) for name in resource.names}
+        if close := difflib.get_close_matches(kind.lower(), by_name, n=1, cutoff=0.8):
+            meant = by_name[close[0]]
+            return f"{message}; did you mean {meant.api_version} {meant.kind}?"
         if group == OWN_GROUP:
-            raise CliError(refusals.not_installed(self.origin, what))
-        raise CliError(f"{self.origin} does not know {what}")
+            return f"{message}; the installed CRDs are {', '.join(sorted(each.kind for each in in_group))}"
+        return message
 
     def _discovered(self) -> Iterator[Resource]:
         """All resources, in preferred versions; those of a group that does not answer are left out, as one
@@ -264,6 +289,13 @@ def connect(kubeconfig: Path | None, context: str | None, *, origin: str = "") -
     options = "".join(f" --{name} {shlex.quote(str(value))}" for name, value in given if value)
     kube.kubectl, kube.options = f"kubectl{options}", options or " --world kubernetes"
     return kube
+
+
+def check_name(name: str) -> str:
+    """Raises CliError for a name that would change the meaning of a URL: the pod `..` is its namespace."""
+    if name in (".", "..") or "/" in name or "%" in name or not name.isprintable():
+        raise CliError(f"{name[:100]!r} is not a valid name: use lower-case letters, digits, '-' and '.'")
+    return name
 
 
 def pod_proxy(namespace: str, pod: str, port: int, path: str) -> str:

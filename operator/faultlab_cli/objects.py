@@ -1,24 +1,27 @@
 """`faultlab get`, `apply`, `describe`, `logs`, `delete`: enough of kubectl for those who have none."""
 
+import re
 import sys
 import time
-from collections.abc import Iterator, Sequence
-from pathlib import Path
+from collections.abc import Sequence
 from typing import Any
 
 import httpx
-import yaml
 
 from faultlab_cli import tables
 from faultlab_cli.documents import Output, show, to_yaml
 from faultlab_cli.errors import CliError
 from faultlab_cli.kube import Document, Kube, Resource
+from faultlab_cli.manifest_files import read_manifests
 from faultlab_cli.plain import Printer
 from faultlab_cli.pointing import named, pointed
 from faultlab_cli.tables import cell, print_columns
 
 POLL_S = 0.1
 OUTPUTS = ("table", "wide", "yaml", "json", "name")
+DESCRIBE = {"Kubectl-Command": "faultlab describe"}
+"""With this header, the embedded world adds a warning that says how to reach a pod."""
+_WARNING = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
 
 
 def get(
@@ -139,7 +142,8 @@ def describe(
 
 
 def _describe(kube: Kube, console: Printer, resource: Resource, name: str, namespace: str) -> None:
-    document = kube.get(resource.path(namespace, name))
+    answer = kube.request("GET", resource.path(namespace, name), headers=DESCRIBE)
+    document = answer.json()
     document["metadata"].pop("managedFields", None)
     conditions = document.get("status", {}).pop("conditions", [])
     sys.stdout.write(to_yaml(document))
@@ -149,6 +153,8 @@ def _describe(kube: Kube, console: Printer, resource: Resource, name: str, names
         rows = [[cell(condition.get(field)) for field in fields] for condition in conditions]
         print_columns(console, ["TYPE", "STATUS", "REASON", "SINCE", "MESSAGE"], rows)
     _print_events(kube, console, resource, document, namespace)
+    for warning in _WARNING.findall(answer.headers.get("Warning", "")):
+        console.print("\nWarning: " + re.sub(r"\\(.)", r"\1", warning), soft_wrap=True, markup=False)
 
 
 def logs(
@@ -174,38 +180,6 @@ def logs(
         for chunk in response.iter_text():
             sys.stdout.write(chunk)
             sys.stdout.flush()
-
-
-def read_manifests(path: str) -> Iterator[Document]:
-    """Every document of a file, a folder's *.yaml and *.yml in order, or standard input.
-
-    In UTF-8 or, as PowerShell writes files, in UTF-16: the YAML reader tells them by their first bytes.
-    """
-    if path == "-":
-        yield from _documents("standard input", sys.stdin.buffer.read())
-        return
-    source = Path(path)
-    files = (
-        sorted(f for f in source.iterdir() if f.suffix in (".yaml", ".yml")) if source.is_dir() else [source]
-    )
-    for file in files:
-        try:
-            content = file.read_bytes()
-        except OSError as error:
-            raise CliError(f"{file}: {error}") from error
-        yield from _documents(str(file), content)
-
-
-def _documents(name: str, content: bytes) -> Iterator[Document]:
-    try:
-        for document in yaml.safe_load_all(content):
-            if document is None:
-                continue
-            if not isinstance(document, dict):
-                raise CliError(f"{name}: expected a manifest, found {type(document).__name__}")
-            yield from document.get("items", []) if document.get("kind") == "List" else [document]
-    except yaml.YAMLError as error:
-        raise CliError(f"{name} is not YAML: {error}") from error
 
 
 def _events(kube: Kube, resource: Resource, document: Document, namespace: str) -> list[Document]:

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
-import yaml
 from rich.console import Console
 from rich.live import Live
 from rich.text import Text
@@ -20,8 +19,9 @@ from faultlab_cli.artifacts import EXIT_CODES
 from faultlab_cli.browsing import browser_at_hand, open_beside
 from faultlab_cli.errors import CliError
 from faultlab_cli.fields import with_fields
-from faultlab_cli.kube import STRICT, ApiError, Document, Kube, Unreachable
+from faultlab_cli.kube import STRICT, ApiError, Document, Kube, Unreachable, check_name
 from faultlab_cli.live import EventLog, LiveScreen
+from faultlab_cli.manifest_files import IDENTITY, check_fields, read_documents
 from faultlab_cli.operator_pod import OperatorAway, OperatorPod
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.page import page_of
@@ -41,12 +41,7 @@ SCENARIOS = "/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/scenarios"
 
 def load_scenario(path: Path) -> Document:
     """The one Scenario of a manifest file; raises CliError that says what is wrong with it."""
-    try:
-        documents = [d for d in yaml.safe_load_all(path.read_bytes()) if d]
-    except OSError as error:
-        raise CliError(f"{path}: {error.strerror}") from error
-    except yaml.YAMLError as error:
-        raise CliError(f"{path} is not YAML: {error}") from error
+    documents = [document for document in read_documents(path) if document]
     scenarios = [d for d in documents if isinstance(d, dict) and d.get("kind") == "Scenario"]
     if len(scenarios) != 1 or len(documents) != 1:
         kinds = ", ".join(_kind(document) for document in documents)
@@ -54,7 +49,15 @@ def load_scenario(path: Path) -> Document:
     metadata = scenarios[0].get("metadata")
     if not isinstance(metadata, dict) or not metadata.get("name"):
         raise CliError(f"{path}: metadata.name is missing")
+    check_scenario(scenarios[0], str(path))
     return scenarios[0]
+
+
+def check_scenario(scenario: Document, source: str) -> None:
+    """Checks the types of the fields that we read before the API server has validated them."""
+    spec = {"systems": [{**IDENTITY, "spec": {}}], "load": {"system": {}}}
+    check_fields(scenario, {**IDENTITY, "spec": spec}, source)
+    check_name(scenario["metadata"]["name"])
 
 
 def _kind(document: Any) -> str:
@@ -72,7 +75,7 @@ def namespace_for(scenario: Document, given: str | None, default: str) -> str:
             f"the scenario is for namespace {own} by its own metadata.namespace, not for {given}: "
             "leave -n out, or metadata.namespace"
         )
-    return str(given or own or default)
+    return check_name(str(given or own or default))
 
 
 class RunningScenario:
@@ -246,12 +249,12 @@ class RunningScenario:
     def _await_children_gone(self, uid: str) -> None:
         """The systems of the finished run with this uid may still be going; the new one's must not meet them.
         What was never that run's is the operator's to speak of."""
-        systems = self._scenario.get("spec", {}).get("systems", [])
-        names = {system["metadata"]["name"] for system in systems}
+        systems = (self._scenario.get("spec") or {}).get("systems") or []
         paths = [
             self._kube.resource_of(system).path(self._namespace, system["metadata"]["name"])
             for system in systems
         ]
+        names = {system["metadata"]["name"] for system in systems}
         deadline = time.monotonic() + CHILDREN_TIMEOUT_S
         told = False
         while any(_is_owned(self._kube.find(path), uid) for path in paths) or self._pods_of(systems):

@@ -81,11 +81,12 @@ def run(
     from faultlab_cli.ci import Papers
     from faultlab_cli.console import PipedConsole
     from faultlab_cli.library import SCENARIOS
-    from faultlab_cli.run import load_scenario, namespace_for, run_scenario
+    from faultlab_cli.run import check_scenario, load_scenario, namespace_for, run_scenario
     from faultlab_cli.varying import vary
 
     console = PipedConsole(stderr=output is not Output.table)
     document = vary(load_scenario(SCENARIOS.file(scenario)), settings or ())
+    check_scenario(document, "--set")
     before = None
     if compare_with is not None:
         from faultlab_cli.artifacts import default_folder
@@ -215,6 +216,8 @@ def report(
         papers=papers,
         page_of=lambda run: reports.address(kube, place, name, run),
         compare_with=compare_with,
+        # A CI gate must not pass on the verdict of an older run.
+        skip_refused=not exit_code,
     )
     if exit_code:
         raise typer.Exit(code)

@@ -4,6 +4,7 @@ else."""
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Literal
@@ -35,6 +36,10 @@ _YAML_TYPES = (YAML, "application/x-yaml", "text/yaml")
 
 NO_OBJECT = {list: "array", dict: "object", str: "string", bool: "bool", type(None): "null"}
 """What Go calls the kinds of values that are no numbers."""
+
+MAX_DEPTH = 128
+"""Of a request's body. A much deeper object could be stored, but would then fail every list that has it."""
+_TOO_DEEP = f"the body is nested more than {MAX_DEPTH} levels deep"
 
 log = logging.getLogger(__name__)
 
@@ -141,10 +146,24 @@ async def read_body(request: web.Request, *, expected: str = "Object") -> Object
     return decode_json(raw, expected)
 
 
+def load_json(raw: bytes) -> Any:
+    """Raises BadRequest beyond MAX_DEPTH, and the decoder's errors for malformed JSON."""
+    value = msgspec.json.decode(raw)
+    if raw.count(b"{") + raw.count(b"[") <= MAX_DEPTH:
+        return value
+    level = [value] if isinstance(value, dict | list) else []
+    for _ in range(MAX_DEPTH):
+        children = (each.values() if isinstance(each, dict) else each for each in level)
+        level = [child for each in children for child in each if isinstance(child, dict | list)]
+        if not level:
+            return value
+    raise BadRequest(_TOO_DEEP)
+
+
 def decode_json(raw: bytes, expected: str) -> Object:
     """JSON bytes as an object; BadRequest with the decoder's words."""
     try:
-        value = msgspec.json.decode(raw)
+        value = load_json(raw)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         why = f"couldn't get version/kind; json parse error: {json_error(error)}"
         raise _unrecognized(expected, why) from error
@@ -176,22 +195,39 @@ class _Loader(yaml.SafeLoader):
             raise yaml.YAMLError("aliases (*name) are not read here: write the content out")
         return super().compose_node(parent, index)
 
+    def fetch_flow_collection_start(self, token_class: Any) -> None:
+        # The scanner's time grows with the square of the nesting.
+        if self.flow_level >= MAX_DEPTH:
+            raise BadRequest(_TOO_DEEP)
+        super().fetch_flow_collection_start(token_class)
+
+    def construct_finite_float(self, node: yaml.ScalarNode) -> float:
+        """JSON would silently turn .inf and .nan into null."""
+        value: float = self.construct_yaml_float(node)
+        if not math.isfinite(value):
+            raise yaml.YAMLError(f"line {node.start_mark.line + 1}: {node.value} is not a finite number")
+        return value
+
+
+_Loader.add_constructor("tag:yaml.org,2002:float", _Loader.construct_finite_float)
+_Loader.add_constructor("tag:yaml.org,2002:timestamp", _Loader.construct_yaml_str)
+
 
 def load_yaml(raw: bytes) -> Any:
     """One YAML document as JSON's types; ValueError with the parser's words."""
     try:
-        return msgspec.json.decode(raw)
+        return load_json(raw)
     except (msgspec.DecodeError, UnicodeDecodeError):
         pass  # most YAML that clients send is JSON, which is read a hundred times faster
     try:
         value = yaml.load(raw, _Loader)
-    except (yaml.YAMLError, UnicodeDecodeError) as error:
-        raise ValueError(f"yaml: {error}") from error
-    # Through JSON, so that YAML's dates become text and nothing but JSON's types is left.
+    except (yaml.YAMLError, UnicodeDecodeError, LookupError) as error:  # LookupError: `!!bool maybe`
+        raise ValueError(f"yaml: {' '.join(str(error).split())}") from error
+    # Through JSON, so that nothing but JSON's types is left.
     try:
-        return msgspec.json.decode(msgspec.json.encode(value))
+        return load_json(msgspec.json.encode(value))
     except (TypeError, msgspec.MsgspecError) as error:
-        raise ValueError(f"yaml: the document holds what JSON cannot say: {error}") from error
+        raise ValueError(f"yaml: the document cannot be represented as JSON: {error}") from error
 
 
 def decode_yaml(raw: bytes, expected: str) -> Object:
@@ -238,7 +274,7 @@ async def errors_as_status(request: web.Request, handler: Handler) -> web.Stream
     except ConnectionError:
         raise
     except RecursionError:
-        return reply_error(BadRequest("the body is nested more deeply than this server follows"))
+        return reply_error(BadRequest(_TOO_DEEP))
     except Exception as error:
         log.exception("%s %s failed", request.method, request.path)
         return reply_error(InternalError(f"an error on the server: {type(error).__name__}: {error}"))

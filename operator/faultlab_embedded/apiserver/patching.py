@@ -10,7 +10,7 @@ import jsonpointer
 import msgspec
 from aiohttp import web
 
-from faultlab_embedded.apiserver.formats import NO_OBJECT, Object, json_error, load_yaml
+from faultlab_embedded.apiserver.formats import NO_OBJECT, Object, json_error, load_json, load_yaml
 from faultlab_embedded.schema.builtin import schema_of
 from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import BadRequest, PatchFailed, UnsupportedMediaType
@@ -111,7 +111,7 @@ def _read_object(raw: bytes, prefix: str) -> Object:
 
 def _read_json(raw: bytes, prefix: str) -> Any:
     try:
-        return msgspec.json.decode(raw)
+        return load_json(raw)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise BadRequest(f"{prefix}{json_error(error)}") from None
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.objects import read_manifests
+from faultlab_cli.manifest_files import read_manifests
 from faultlab_cli.run import load_scenario
 
 
@@ -14,6 +14,9 @@ from faultlab_cli.run import load_scenario
     [
         ("", "holds nothing"),
         ("kind: [", "not YAML"),
+        ("kind: Scenario\nmetadata: {name: 7}", r"metadata.name must be text \(quote it\)"),
+        ("kind: Scenario\nmetadata: {name: ../x}", "not a valid name"),
+        ("kind: Scenario\nmetadata: {name: a}\nspec: {systems: [a]}", r"systems\[0\] must be a mapping"),
         ("just words", "no object"),
         ("kind: Pod\nmetadata: {name: x}", "holds Pod"),
         ("kind: Scenario\nspec: {}", "metadata.name"),

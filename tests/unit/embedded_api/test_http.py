@@ -390,6 +390,10 @@ async def test_a_field_that_cannot_be_selected_is_refused(api: Any) -> None:
     ("body", "media", "says"),
     [
         ("a: &x [1]\nb: *x\n", "application/yaml", "aliases"),
+        ("a: .inf", "application/yaml", "not a finite number"),
+        ("a: !!bool maybe", "application/yaml", "maybe"),
+        ("a: " + "[" * 200, "application/yaml", "more than 128 levels"),
+        ('{"a":' * 129 + "1" + "}" * 129, "application/json", "more than 128 levels"),
         ("a: [", "application/yaml", "must be of type ConfigMap): yaml"),
         ('{"a":' * 5000 + "1" + "}" * 5000, "application/json", ""),
         ("[" * 200_000, "application/json", ""),

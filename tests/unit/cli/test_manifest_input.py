@@ -1,0 +1,119 @@
+"""Manifests are read as kubectl reads them, or refused in one line."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+from cli_cluster import Cluster
+
+from faultlab_cli.errors import CliError
+from faultlab_cli.kube import Resource
+from faultlab_cli.manifest_files import read_manifests
+from faultlab_kube.parsing import MAX_BYTES, MAX_DEPTH, MAX_VALUES, parse, parse_value
+
+
+def aliases(first: str, template: str, levels: int = 9) -> str:
+    """Each level repeats the one before it ten times."""
+    lines = [f"a{n + 1}: &a{n + 1} " + template % ",".join([f"*a{n}"] * 10) for n in range(levels)]
+    return "\n".join([f"a0: &a0 {first}", *lines])
+
+
+@pytest.mark.parametrize(
+    ("text", "value"),
+    [
+        ("2026-12-25", "2026-12-25"),
+        ("2026-13-45 10:00:00", "2026-13-45 10:00:00"),
+        ("[12:30, =, <<]", ["12:30", "=", "<<"]),
+        ("{80: a, true: b, 2026-12-25: c}", {"80": "a", "true": "b", "2026-12-25": "c"}),
+        ("[0644, 1.5, off, null, !!binary aGk=]", [420, 1.5, False, None, "hi"]),
+        ("a: &a {x: 1}\nb: {<<: *a, z: 2}", {"a": {"x": 1}, "b": {"x": 1, "z": 2}}),
+        ('{\n\t"a": 1e3, "b": "\\ud83d\\ude00"}', {"a": 1000, "b": "\U0001f600"}),
+    ],
+)
+def test_values_are_read_as_by_kubectl(text: str, value: Any) -> None:
+    assert parse_value(text, "test") == value
+
+
+def test_json_objects_may_follow_each_other() -> None:
+    assert parse('{"a": 1}\n{"a": 2}\n', "test") == [{"a": 1}, {"a": 2}]
+
+
+def test_nesting_up_to_the_limit_is_read() -> None:
+    assert parse("[" * MAX_DEPTH + "]" * MAX_DEPTH, "test")
+
+
+REFUSED = {
+    "infinity": ("spec: {replicas: .inf}", "spec.replicas is inf"),
+    "nan": ('{"a": [NaN]}', "a[0] is nan"),
+    "alias loop": ("a: 1\nx: &x [*x]", "line 2: the alias *x contains itself"),
+    "unknown alias": ("a: *x", "undefined alias"),
+    "many values": (aliases("x", "[%s]"), "200,000 values once its aliases are expanded"),
+    "many merges": (aliases("{k: v}", "{<<: [%s]}"), "200,000 values"),
+    "much text": (aliases("x" * 10_000, "[%s]", 3), "8 MiB once its aliases"),
+    "deep": ("x: " + "[" * 100_000, "100 levels"),
+    "deep by alias": (f"a: &a {'[' * 60}{']' * 60}\nb: {'[' * 60}*a{']' * 60}", "100 levels"),
+    "deep json": ('{"a":' * 100_000, "100 levels"),
+    "long number": ("a: " + "9" * 5000, "not a valid int"),
+    "large number": ("a: 0x" + "f" * 5000, "64 bits"),
+    "bad tag": ("a: !!bool maybe", "not a valid bool"),
+    "set": ("a: !!set {x}", "a is a set"),
+    "surrogate": ('{"a": "\\ud800"}', "not valid Unicode"),
+    "control": ("a: 1\nb: \x1b", "line 2: character U+001B"),
+    "latin-1": ("a: größer", "save the file as UTF-8"),
+    "tab": ("a:\n\tb: 1", "spaces, not tabs"),
+    "template": ("a: {{ name }}", "line 1"),
+    "list": ("kind: List\nitems: [1]", "items[0] must be a mapping"),
+    "name": ("metadata: {name: 2026}", "metadata.name must be text"),
+}
+
+
+@pytest.mark.parametrize(("text", "expected"), REFUSED.values(), ids=REFUSED)
+def test_bad_input_is_refused_in_one_line(tmp_path: Path, text: str, expected: str) -> None:
+    file = tmp_path / "input.yaml"
+    file.write_text(text, encoding="latin-1")
+    with pytest.raises(CliError) as refused:
+        list(read_manifests(str(file)))
+    (line,) = str(refused.value).splitlines()
+    assert line.startswith(str(file))
+    assert expected in line
+
+
+def test_an_endless_file_is_refused() -> None:
+    with pytest.raises(CliError, match="more than 8 MiB"):
+        list(read_manifests("/dev/zero"))
+
+
+def test_the_documented_limits_are_the_real_ones() -> None:
+    page = (Path(__file__).parents[3] / "docs/limits.md").read_text()
+    for limit in (f"{MAX_BYTES >> 20} MiB", f"{MAX_VALUES:,}", f"{MAX_DEPTH} levels"):
+        assert f"| {limit} |" in page
+
+
+@pytest.mark.parametrize(
+    ("api_version", "kind", "advice"),
+    [
+        ("faultlab.dev/v1alpha1", "Raftcluster", "did you mean faultlab.dev/v1alpha1 RaftCluster?"),
+        ("faultlab.dev/v1", "RaftCluster", "did you mean faultlab.dev/v1alpha1 RaftCluster?"),
+        ("v1", "RaftClustr", "did you mean faultlab.dev/v1alpha1 RaftCluster?"),
+        ("faultlab.dev/v1alpha1", "Queue", "the installed CRDs are RaftCluster"),
+    ],
+)
+def test_a_typo_is_not_blamed_on_missing_crds(
+    cluster: Cluster, api_version: str, kind: str, advice: str
+) -> None:
+    cluster.answers["/apis"] = {
+        "groups": [{"name": "faultlab.dev", "preferredVersion": {"version": "v1alpha1"}}]
+    }
+    raft = {"name": "raftclusters", "kind": "RaftCluster", "namespaced": True}
+    cluster.answers["/apis/faultlab.dev/v1alpha1"] = {"resources": [raft]}
+    with pytest.raises(CliError) as refused:
+        cluster.kube().resource_of({"apiVersion": api_version, "kind": kind, "metadata": {"name": "a"}})
+    assert str(refused.value).endswith(advice)
+
+
+def test_a_name_cannot_address_another_object() -> None:
+    pods = Resource("", "v1", "pods", "Pod", True, frozenset())
+    assert pods.path("lab", "a#b").endswith("/pods/a%23b")
+    for name in ("..", "a/log", "a\x1b"):
+        with pytest.raises(CliError, match="not a valid name"):
+            pods.path("lab", name)
