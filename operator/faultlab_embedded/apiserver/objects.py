@@ -19,8 +19,9 @@ from faultlab_embedded.apiserver.formats import (
 )
 from faultlab_embedded.apiserver.paging import check_read, check_version, page
 from faultlab_embedded.apiserver.patching import APPLY_PATCH, read_applied, read_change
+from faultlab_embedded.apiserver.pod_access import ACCESS_COLUMN, ACCESS_WARNING, is_describe
 from faultlab_embedded.apiserver.settings import Settings
-from faultlab_embedded.apiserver.shapes import shape_of
+from faultlab_embedded.apiserver.shapes import Shape, shape_of
 from faultlab_embedded.apiserver.target import Target, flag, integer, write_of
 from faultlab_embedded.apiserver.twice import fields_given_twice
 from faultlab_embedded.apiserver.watching import WatchStream
@@ -74,7 +75,16 @@ class Objects:
         response = await answer(request, target)
         if target.resource.warning and not response.prepared:
             add_warnings(response, [target.resource.warning])
+        if self._has_private_ip(target) and target.name and is_describe(request):
+            add_warnings(response, [ACCESS_WARNING])
         return response
+
+    def _has_private_ip(self, target: Target) -> bool:
+        return self._settings.private_pod_network and target.resource.key == "pods"
+
+    def _shape(self, request: web.Request, target: Target, want: Accepted, *, is_list: bool = False) -> Shape:
+        extra = [ACCESS_COLUMN] if self._has_private_ip(target) else []
+        return shape_of(target, want, request.query, is_list=is_list, extra_columns=extra)
 
     # Reading
 
@@ -82,7 +92,7 @@ class Objects:
         want = accepted(request)
         check_read(self._registry, request.query)
         record = self._registry.record(_storage(target), target.namespace, _name(target))
-        body = shape_of(target, want, request.query).record(record)
+        body = self._shape(request, target, want).record(record)
         return reply(body, as_yaml=want.yaml)
 
     async def _list_or_watch(self, request: web.Request, target: Target) -> web.StreamResponse:
@@ -93,17 +103,16 @@ class Objects:
         records, meta = page(self._registry, target, request.query)
         return self._listed(request, target, want, records, meta)
 
-    @staticmethod
     def _listed(
-        request: web.Request, target: Target, want: Accepted, records: Sequence[Record], meta: Object
+        self, request: web.Request, target: Target, want: Accepted, records: Sequence[Record], meta: Object
     ) -> web.Response:
         if target.resource.custom and want.shape == "object":
             meta.setdefault("continue", "")
-        shape = shape_of(target, want, request.query, is_list=True)
+        shape = self._shape(request, target, want, is_list=True)
         return reply(shape.list(records, meta), as_yaml=want.yaml)
 
     async def _watch(self, request: web.Request, target: Target) -> web.StreamResponse:
-        encode = shape_of(target, accepted(request), request.query).for_watch()
+        encode = self._shape(request, target, accepted(request)).for_watch()
         stream = WatchStream(self._registry, target, request, encode, self._settings.bookmark_interval_s)
         timeout = integer(request.query, "timeoutSeconds") or self._settings.watch_timeout_s
         if len(self._streams) >= MAX_WATCHES:
@@ -213,7 +222,7 @@ class Objects:
         *,
         status: int = 200,
     ) -> web.Response:
-        body = shape_of(target, want, request.query).object(obj)
+        body = self._shape(request, target, want).object(obj)
         return reply(body, status=status, as_yaml=want.yaml, warnings=write.warnings or ())
 
 

@@ -16,3 +16,5 @@ class Settings:
     watch_timeout_s: float = 1_800.0
     """A watch that asks for no timeoutSeconds ends after this long, as kube-apiserver's do."""
     max_body_bytes: int = 3 * 1024 * 1024
+    private_pod_network: bool = False
+    """Whether pod IPs are unreachable from the machine, so that users need to be told how to reach a pod."""

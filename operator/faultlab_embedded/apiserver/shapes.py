@@ -69,7 +69,7 @@ class MetadataShape(Shape):
 class TableShape(Shape):
     """Table with the resource's columns."""
 
-    def __init__(self, target: Target, query: Mapping[str, str]) -> None:
+    def __init__(self, target: Target, query: Mapping[str, str], extra_columns: Columns = ()) -> None:
         super().__init__(target)
         self._include = query.get("includeObject") or "Metadata"
         if self._include not in ("Metadata", "Object", "None"):
@@ -77,7 +77,7 @@ class TableShape(Shape):
                 f"Unable to convert to Table as requested: includeObject: Invalid value: "
                 f"{json.dumps(self._include)}: must be 'Metadata', 'Object', 'None', or empty"
             )
-        self._columns: Columns = columns_of(target.resource, target.version)
+        self._columns: Columns = (*columns_of(target.resource, target.version), *extra_columns)
 
     def record(self, record: Record) -> bytes:
         return self._table([record.decode()], {"resourceVersion": str(record.version)})
@@ -112,11 +112,18 @@ def partial(obj: Object) -> Object:
     return {"kind": "PartialObjectMetadata", "apiVersion": META_V1, "metadata": obj["metadata"]}
 
 
-def shape_of(target: Target, want: Accepted, query: Mapping[str, str], *, is_list: bool = False) -> Shape:
+def shape_of(
+    target: Target,
+    want: Accepted,
+    query: Mapping[str, str],
+    *,
+    is_list: bool = False,
+    extra_columns: Columns = (),
+) -> Shape:
     """The encoder for what the client accepts. NotAcceptable where a list is wanted as an object's metadata,
     or the other way round."""
     if want.shape == "Table":
-        return TableShape(target, query)
+        return TableShape(target, query, extra_columns)
     if want.shape == "object":
         return Shape(target)
     if (want.shape == "PartialObjectMetadataList") is not is_list:

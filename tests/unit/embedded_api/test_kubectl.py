@@ -11,6 +11,10 @@ from typing import Any
 import pytest
 import yaml
 
+from faultlab_cli import objects
+from faultlab_cli.kube import connect
+from faultlab_cli.plain import Plain
+
 KUBECTL = shutil.which("kubectl")
 pytestmark = pytest.mark.skipif(KUBECTL is None, reason="kubectl is not on the PATH")
 
@@ -305,3 +309,18 @@ async def test_replace_scale_rollout_and_deleting_a_namespace(kubectl: Kubectl, 
     await kubectl.run("delete", "namespace", "team")
     assert api.registry.list("statefulsets.apps", "team") == []
     assert api.registry.find("namespaces", None, "team") is None
+
+
+async def test_output_with_a_pod_ip_says_how_to_reach_the_pod(
+    serve: Any, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    api = await serve(private_pod_network=True)
+    await api.ok("POST", "/api/v1/namespaces/default/pods", POD)
+    kubectl, kube = Kubectl(api.kubeconfig, tmp_path), connect(api.kubeconfig, None)
+    assert "port-forward" not in await kubectl.run("get", "pods")
+    assert "port-forward" in await kubectl.run("get", "pods", "-o", "wide")
+    assert "port-forward" in await kubectl.run("describe", "pod", "p")
+    await asyncio.to_thread(objects.get, kube, Plain(), ["pods"], namespace="default", output="wide")
+    assert "port-forward" in capsys.readouterr().out
+    await asyncio.to_thread(objects.describe, kube, Plain(), ["pod/p"], namespace="default")
+    assert "port-forward" in capsys.readouterr().out
