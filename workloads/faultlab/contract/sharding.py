@@ -196,6 +196,8 @@ class ShardsStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     hot_keys: tuple[KeyLoad, ...] = ()
     decisions: tuple[DecisionStatus, ...] = ()
     """The latest 20, the newest last."""
+    not_ready_reason: str | None = None
+    """Why this node is not ready; None when it is."""
 
 
 class LoadPicture(msgspec.Struct, frozen=True, rename="camel"):

@@ -43,7 +43,7 @@ from .short_stop import ShortStop
 from .store.mover import Channels, Mover, Pace
 from .store.ownership import territory
 from .store.rules import rule_named
-from .store.shard_store import ShardStore
+from .store.shard_store import FIRST_LANGUAGE, ShardStore
 from .telling import GroupWatch, Teller, directory_watch, tell_handover
 
 LOAD_CHANNEL = FIRST_CHANNEL + 4
@@ -322,7 +322,9 @@ class ShardNode:
     def _run_group(self, group: GroupId) -> None:
         if group == DIRECTORY:
             watch = directory_watch(self._teller, self._tick_s)
-            self.groups[group] = GroupMember(group, self._shared, KeyValueStore(), watch)
+            state = KeyValueStore()
+            state.language = FIRST_LANGUAGE
+            self.groups[group] = GroupMember(group, self._shared, state, watch)
             return
         store = ShardStore(
             self._space, partial(self._owns, group), rule=self._rule, knows=lambda: self.maps.version

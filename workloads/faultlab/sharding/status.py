@@ -5,6 +5,7 @@ from msgspec.structs import replace
 from faultlab import __version__
 from faultlab.contract.sharding import MoveStatus, NodeStatus, ShardsStatus, ShardStatus
 
+from .availability import why_unavailable
 from .directory.loads import Loads
 from .node import ShardNode
 from .placement.shard_map import DIRECTORY, ShardId, ShardMap
@@ -13,12 +14,11 @@ from .placement.shard_map import DIRECTORY, ShardId, ShardMap
 def not_ready(node: ShardNode) -> str | None:
     """Why a node cannot serve; None when it can."""
     if node.maps.current is None:
-        return "the store has no map yet, or this node has not heard of it"
-    leaderless = [
-        str(member.shard) for member in node.groups.values() if member.shard and member.leader is None
-    ]
+        return why_unavailable(node.maps, None)
+    leaderless = [member.group for member in node.groups.values() if member.shard and member.leader is None]
     if leaderless:
-        return f"no leader is known of {len(leaderless)} shards: {', '.join(leaderless[:8])}"
+        count = f" ({len(leaderless)} shards have no leader)" if len(leaderless) > 1 else ""
+        return why_unavailable(node.maps, leaderless[0]) + count
     return None
 
 
@@ -27,6 +27,7 @@ def status_of(node: ShardNode, cluster: str, name: str, started_at: str) -> Shar
     directory, current = node.groups.get(DIRECTORY), node.maps.current
     core = None if directory is None else directory.node.core
     leader = node.router.leader_of(DIRECTORY)
+    reason = not_ready(node)
     shown = ShardsStatus(
         system="shards",
         member=name,
@@ -34,7 +35,8 @@ def status_of(node: ShardNode, cluster: str, name: str, started_at: str) -> Shar
         role=None if core is None else core.role,
         term=None if core is None else core.term,
         leader=leader,
-        ready=not_ready(node) is None,
+        ready=reason is None,
+        not_ready_reason=reason,
         started_at=started_at,
         cluster=cluster,
         map_version=node.maps.version,

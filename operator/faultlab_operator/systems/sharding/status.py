@@ -78,10 +78,19 @@ def _serve(
     if waiting:
         troubles = {pod["metadata"]["name"]: pod_trouble(pod) for pod in pods}
         why = [f"; {name}: {troubles[name]}" for name in waiting if troubles.get(name)]
-        return False, "NodesNotReady", f"not ready: {', '.join(waiting)}{''.join(why[:1])}"
+        reasons = [f"; {name}: {reason}" for name in waiting if (reason := _own_reason(views, name))]
+        return False, "NodesNotReady", f"not ready: {', '.join(waiting)}{''.join(why[:1] + reasons[:1])}"
     if leader is None:
         return False, "NoLeader", "all nodes are ready, but none leads the directory"
     return True, "AllNodesReady", f"{len(wanted)} of {len(wanted)} nodes are ready"
+
+
+def _own_reason(views: Mapping[str, MemberView], name: str) -> str | None:
+    """Why a node says that it is not ready."""
+    view = views.get(name)
+    if view is None or not view.reachable or not isinstance(view.status, ShardsStatus):
+        return None
+    return view.status.not_ready_reason
 
 
 def _is_ready(views: Mapping[str, MemberView], name: str) -> bool:

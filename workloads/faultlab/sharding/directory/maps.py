@@ -73,6 +73,11 @@ class Maps:
                 return shard.nodes
         return next((move.nodes for move in current.moves if move.target_group == group), ())
 
+    def unreachable(self, group: GroupId) -> list[str]:
+        """The group's other nodes to which this one has no connection."""
+        links = self._links
+        return [name for name in self.members_of(group) if name in links and not links[name].connected]
+
     def shard_of_group(self, group: GroupId) -> ShardId:
         """What the group holds, or is to hold; 0 where the map does not name it."""
         current = self.current

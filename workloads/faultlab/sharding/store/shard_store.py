@@ -12,7 +12,7 @@ import msgspec
 
 from faultlab.raft.data.instruction import Op
 from faultlab.raft.data.keyspace import Keyspace, Value
-from faultlab.raft.data.table import INSTRUCTIONS, LANGUAGE
+from faultlab.raft.data.table import INSTRUCTIONS
 from faultlab.raft.errors import BadState
 from faultlab.raft.kv import KeyValueStore
 from faultlab.raft.store_snapshot import FrozenStore
@@ -33,6 +33,9 @@ ELSEWHERE = "-ELSEWHERE "
 """Begins the refusal of keys that are not here; the number of the group that has them follows, 0 if
 unknown."""
 MAX_RANGE_KEYS = 5000
+FIRST_LANGUAGE = 2
+"""The log version of the first release with shards. Every node knows it, so no group has to hear from all of
+its members before it accepts these commands (raft/gate.py)."""
 
 _decode = msgspec.msgpack.Decoder(list).decode
 _NO_KEYS = slice(0)
@@ -69,7 +72,7 @@ class ShardStore(KeyValueStore):
         """`on_change(move, places, owned)`: this state has begun, or ceased, to own places. `rule`: the guard
         that is switched off. `knows()`: the version of the map that this node has; None: every one."""
         super().__init__()
-        self.language = LANGUAGE
+        self.language = FIRST_LANGUAGE
         self.ownership = Ownership(space)
         self._on_change = on_change
         self._rule = rule
