@@ -74,7 +74,10 @@ def test_a_new_id_removes_what_the_one_before_it_has_left(make_cluster: MakeClus
     cluster.change_members([0, 1])
     cluster.wait_for(
         "only the new id's data",
-        lambda: {path.name for path in cluster.data_dir(1).iterdir()} == {cluster.ids[1], "lock"},
+        lambda: (
+            {path.name for path in cluster.data_dir(1).iterdir()}
+            == {cluster.ids[1], "lock", "peer-versions.json"}
+        ),
     )
     assert first != cluster.ids[1]
 

@@ -44,7 +44,7 @@ REFUSAL_REASONS: tuple[RefusalReason, ...] = (
 own words; words heard before; no proof of the key; a known id with another uuid; too many that had not shaken
 hands; a handshake that was not finished in time."""
 
-_Role = Literal["dialling", "answering", "refusing"]
+_Role = Literal["dialling", "answering", "refusing", "announcing"]
 
 
 class Refusal(ProtocolError):
@@ -102,7 +102,8 @@ class Challenge(msgspec.Struct, frozen=True, array_like=True):
     uuid: str
     proof: bytes
     language: int = 0
-    """Not covered by the proof, which must stay valid for versions that ignore this field."""
+    language_proof: bytes = b""
+    """Separate, because `proof` must stay valid for versions that ignore these two fields."""
 
 
 class _IdentityRefusal(msgspec.Struct, frozen=True, array_like=True):
@@ -188,6 +189,10 @@ class Dialling:
         expected = prove(own.key, "answering", hello, challenge.nonce, challenge.uuid)
         if own.key is not None and not hmac.compare_digest(expected, challenge.proof):
             raise Refusal("key", f"{hello.to!r} did not prove that it has the key of cluster {own.cluster!r}")
+        if own.key is not None and (challenge.language or challenge.language_proof):
+            expected = prove(own.key, "announcing", hello, challenge.nonce, "", str(challenge.language))
+            if not hmac.compare_digest(expected, challenge.language_proof):
+                raise Refusal("key", f"{hello.to!r} did not prove the version that it announced")
         problem = self._check_uuid(hello.to, challenge.uuid)
         if problem is not None:
             raise Refusal("identity", problem)
@@ -254,7 +259,9 @@ class Answering:
         self._check_sender(hello)
         self._hello = hello
         proof = prove(own.key, "answering", hello, self._nonce, own.uuid)
-        return frame(CHALLENGE, msgspec.msgpack.encode(Challenge(self._nonce, own.uuid, proof, own.language)))
+        language_proof = prove(own.key, "announcing", hello, self._nonce, "", str(own.language))
+        challenge = Challenge(self._nonce, own.uuid, proof, own.language, language_proof)
+        return frame(CHALLENGE, msgspec.msgpack.encode(challenge))
 
     def _proved(self, hello: Hello, proof: bytes) -> bytes:
         own = self._own
