@@ -7,6 +7,7 @@ from faultlab.raft.data.instruction import Op
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind, Slot
 
+from ..availability import unavailable_error
 from ..placement.intervals import EVERYTHING, Interval
 from ..placement.shard_map import GroupId
 from ..placement.space import Space, behind_all
@@ -21,7 +22,7 @@ from .survey import Answers
 from .then import Then, is_error
 
 NOT_CONFINED: Final = error_line(
-    "NOPERM this user may read keys with some prefixes alone: give a START and an END within one of them"
+    "NOPERM this user may only read keys with certain prefixes: give a START and an END within one of them"
 )
 
 Tell: TypeAlias = Callable[[Result, Collection[GroupId]], None]
@@ -45,7 +46,7 @@ class Between:
             slot.resolve(told, None, None)
 
         if current is None:
-            tell(error_line("NOTLEADER the store has no map yet; nothing happened, try again"), ())
+            tell(unavailable_error(self._shards.maps, None), ())
         elif prefixes is not None and not _within_one(start, end, prefixes):
             tell(NOT_CONFINED, ())
         elif end is not None and start >= end:

@@ -12,6 +12,7 @@ from faultlab.raft.data.instruction import MAX_REPLY_BYTES, REPLY_TOO_LONG, Op
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 
+from ..availability import unavailable_error
 from ..directory.maps import Maps
 from ..placement.shard_map import GroupId
 from ..store.shard_store import ELSEWHERE
@@ -126,7 +127,7 @@ class ByKeys:
         for group, places in by_group.items():
             part = _Part(self, group, places)
             if group is None:
-                part.resolve("-NOTLEADER the store has no map yet; nothing happened, try again", None, None)
+                part.resolve(unavailable_error(self._shards.maps, None), None, None)
             else:
                 self._shards.router.send_part(group, self._kind, self._command(places), part, deadline_s)
 

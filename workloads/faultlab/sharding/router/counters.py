@@ -140,7 +140,7 @@ class Counters:
             def was_set(last: Result) -> None:
                 if result and isinstance(last, str) and is_error(last):
                     last = error_line(
-                        f"UNKNOWN the old value is gone in part, and no new one is there: {last}"
+                        f"UNKNOWN the old value was partly deleted and no new one was set: {last}"
                     )
                 slot.resolve(last, None, None)
 

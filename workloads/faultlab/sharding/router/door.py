@@ -1,4 +1,4 @@
-"""Where clients' requests come in: one door for everybody, and one for clients that keep a map.
+"""The two ports for clients: one for plain Redis clients, and one for clients of Redis Cluster.
 
 On the client port any node takes any request and forwards it. On the cluster port a node behaves as in Redis
 Cluster: every request for a shard that another node leads is answered with `-MOVED`, or with `-ASK` while a

@@ -25,7 +25,7 @@ class Failure(NamedTuple):
 def read_failed(failures: Sequence[Failure], asked: int) -> str:
     """The error line of a read that `asked` shards were to answer."""
     return error_line(
-        f"{_code(failures[0])} {_who(failures, asked)}; the rest alone would mislead, try again"
+        f"{_code(failures[0])} {_who(failures, asked)}; a partial result would mislead, try again"
     )
 
 

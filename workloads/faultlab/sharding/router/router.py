@@ -15,9 +15,10 @@ from collections.abc import Callable, Mapping
 from faultlab.raft.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, ForwardDesk, Forwarder
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.host import Link, Timer
-from faultlab.runtime.resp.encoder import Result, error_line
+from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 
+from ..availability import unavailable_error
 from ..directory.maps import Maps
 from ..groups.member import GroupMember
 from ..placement.intervals import holds
@@ -283,8 +284,8 @@ class Router:
     def _give_up(self, request: Request, why: str) -> str:
         if why.startswith("-TRYAGAIN"):
             return why
-        what = "the key's shard" if request.group is None else f"group {request.group}"
-        return error_line(f"NOTLEADER no leader was found for {what}; nothing happened, try again")
+        group = request.group if request.key is None else self._maps.group_of(request.key)
+        return unavailable_error(self._maps, group)
 
     def _send(self, request: Request) -> None:
         if self._maps.current is not self._seen:

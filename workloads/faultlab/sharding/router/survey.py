@@ -13,6 +13,7 @@ from faultlab.runtime.host import Timer
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind
 
+from ..availability import why_unavailable
 from ..directory.maps import Maps
 from ..placement.intervals import EVERYTHING, Interval, Intervals, intersection
 from ..placement.shard_map import GroupId, ShardMap
@@ -99,7 +100,7 @@ class Survey:
     def go_on(self) -> None:
         """Asks whoever has not answered yet, by the latest map."""
         if not self._territories.within(self._region):
-            self._rest("the store has no map yet")
+            self._rest(why_unavailable(self._maps, None))
             return
         wanted = self._wanted()
         missing = [part for part in wanted.items() if part not in self._answers]
@@ -127,7 +128,7 @@ class Survey:
         elif all(part in self._answers for part in wanted.items()):
             self.go_on()
         else:
-            self._rest("some keys are passing to another shard")
+            self._rest("some keys are moving to another shard")
 
     def _wanted(self) -> dict[GroupId, Intervals]:
         groups = self._territories.within(self._region)
@@ -136,6 +137,6 @@ class Survey:
     def _rest(self, why: str) -> None:
         self._maps.want_newer()
         if self._timer.time() + _REST_S >= self._deadline_s:
-            self._then(error_line(f"TRYAGAIN {why}; nothing was answered in part, try again"))
+            self._then(error_line(f"TRYAGAIN {why}; no partial result was returned, try again"))
         else:
             self._timer.call_later(_REST_S, self.go_on)
