@@ -59,7 +59,7 @@ def test_help_says_how_to_start_a_member() -> None:
         ({"snapshotLogBytes": 0}, "demo-0", "snapshotLogBytes is 0"),
         ({"breakRule": "everything"}, "demo-0", "breakRule"),
         ({"peerKeyFile": "/nowhere/key"}, "demo-0", "/nowhere/key"),
-        ({"members": [{"name": "demo-0", "host": "a", "id": "demo-1#5"}]}, "demo-0", "no id of demo-0"),
+        ({"members": [{"name": "demo-0", "host": "a", "id": "demo-1#5"}]}, "demo-0", "not an id of demo-0"),
         ({"members": []}, "demo-0", "1 to 9"),
         ({"members": [{"name": "demo-0", "host": "a"}] * 2}, "demo-0", "twice"),
     ],

@@ -172,7 +172,7 @@ def hello(**changes: object) -> Hello:
     ("changes", "counted", "reason"),
     [
         ({"cluster": "other"}, "cluster", "cluster 'other'"),
-        ({"sender": "stranger"}, "sender", "'stranger' is no member"),
+        ({"sender": "stranger"}, "sender", "'stranger' is not a member"),
         ({"to": "c"}, "recipient", "looking for 'c'"),
         ({"version": 1}, "version", "version 1 of the peer protocol; 2"),
         ({"sender": "a"}, "reflected", "this member itself"),

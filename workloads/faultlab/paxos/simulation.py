@@ -15,8 +15,8 @@ from .protocol import Accept, Ask, Ballot, Kept, Promise, Refused
 from .system import SYSTEM
 
 MARKS = {
-    "ballot outbid": "An acceptor refused a proposer, for it had promised a higher ballot.",
-    "value taken over": "A proposer brought forward what another had proposed.",
+    "ballot outbid": "An acceptor refused a proposer because it had promised a higher ballot.",
+    "value taken over": "A proposer adopted another proposer's value.",
     "duel for an open choice": "A proposer was outbid before anything was chosen.",
     "acceptor back with its promise": "An acceptor started again and had promised something.",
     "proposer back": "A proposer started again and had used a ballot.",

@@ -99,7 +99,7 @@ class Changes:
         if not self._core.transferring:
             now_s = self._time()
             if now_s < self._rest_until_s:
-                return Blocked("another attempt to hand over, for the last one came to nothing")
+                return Blocked("another attempt to hand over, because the last one failed")
             self._rest_until_s = now_s + self._rest_s
             self.hand_over(step.candidates)
         return step

@@ -101,7 +101,7 @@ def decode_configuration(data: bytes) -> Configuration:
     try:
         return _decoder.decode(data)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
-        raise MalformedMessage(f"{len(data)} bytes are no configuration: {error}") from error
+        raise MalformedMessage(f"{len(data)} bytes are not a configuration: {error}") from error
 
 
 def name_of(node: NodeId) -> str:

@@ -99,7 +99,7 @@ class Forwarder:
         for answer in answers:
             request_id, term = answer.request_id, answer.term
             if not is_result(answer.result):
-                raise ProtocolError(f"the answer to request {request_id} is none that a command gives")
+                raise ProtocolError(f"the answer to request {request_id} is not a valid reply")
             waiting = self._outstanding.get(request_id)
             if waiting is not None and waiting.leader == leader:
                 del self._outstanding[request_id]

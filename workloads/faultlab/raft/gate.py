@@ -86,7 +86,7 @@ class Gate:
         for member in sorted(outdated - self._warned):
             log.warning(
                 "%s runs an older version, which cannot apply commands that this cluster's log holds already:"
-                " it will end, and end again at every start, until it runs this version",
+                " it will exit at every start until it runs this version",
                 member,
             )
         self._warned = outdated

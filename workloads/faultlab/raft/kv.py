@@ -193,7 +193,7 @@ class KeyValueStore:
         if row is None:
             raise NewerVersion(
                 f"entry {self.applied_index} of the log holds command {op!r:.40}, which version"
-                f" {__version__} does not know: a newer one wrote it. Run that here, the data is whole"
+                f" {__version__} does not know: a newer one wrote it. Run that here, the data is intact"
             )
         self.language = max(self.language, row.since)
         if row.stamped and args[-1] != UNSTAMPED:

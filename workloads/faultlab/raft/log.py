@@ -256,7 +256,7 @@ def _check_places(entries: list[Entry], snapshot: SnapshotMeta) -> list[Entry]:
     for place, entry in enumerate(entries, start=first):
         if entry.index != place:
             raise BadState(
-                f"entry {entry.index} stands in place {place} of the log; expected no gap from {first}"
+                f"entry {entry.index} is at position {place} of the log; expected no gap from {first}"
             )
     return entries
 

@@ -165,7 +165,7 @@ class RaftMember:
         if self._disk.close(_DISK_CLOSE_S):
             self._storage.close()
         else:
-            log.warning("disk still busy after %.1f s; leaving it what it has", _DISK_CLOSE_S)
+            log.warning("disk still busy after %.1f s; not waiting for it", _DISK_CLOSE_S)
             self._storage.abandon()
 
     def prepare(self, spec: CommandSpec, args: list[bytes], user: str) -> bytes | str:
@@ -221,7 +221,7 @@ class RaftMember:
         }
         counters = {
             **counters_of(self._node),
-            "ticks_forgotten": ("Ticks that stalls of the process swallowed.", self._ticker.forgotten),
+            "ticks_forgotten": ("Ticks missed while the process stalled.", self._ticker.forgotten),
             "frames_dropped": (
                 "Frames to peers that could not be sent.",
                 sum(k.dropped_frames for k in links),
@@ -229,7 +229,7 @@ class RaftMember:
             "peer_reconnects": ("Peer connections lost.", sum(k.reconnects for k in links)),
             "failed_logins": ("Wrong names or passwords.", access.failed_logins if access else 0),
             "denied_commands": (
-                "Commands refused for want of a login or a rule.",
+                "Commands refused for lack of a login or a permission.",
                 access.denied if access else 0,
             ),
         }

@@ -210,7 +210,7 @@ def check_addresses(members: Iterable[PeerAddress]) -> None:
             places[peer.host, port] += 1
     twice = [host_port(host, port) for (host, port), count in places.items() if count > 1]
     if twice:
-        raise ValueError(f"members: {', '.join(twice)} is given twice; each port needs a place of its own")
+        raise ValueError(f"members: {', '.join(twice)} is given twice; each address must be unique")
 
 
 def choose_successor(

@@ -54,7 +54,7 @@ class Orders:
             voter = self._node.changes.voter_named(request.to)
             if voter is None:
                 voters = ", ".join(map(name_of, self._core.configuration.voters))
-                raise ValueError(f"to: {request.to!r} is no voter; one of {voters} can lead")
+                raise ValueError(f"to: {request.to!r} is not a voter; one of {voters} can lead")
             if voter == self._core.leader:
                 return 200, self._leader()
             candidates = [voter]
@@ -127,4 +127,4 @@ def _decode(body: bytes, kind: type[_T]) -> _T:
     try:
         return msgspec.json.decode(body, type=kind)
     except msgspec.MsgspecError as error:
-        raise ValueError(f"the body is no {kind.__name__}: {error}") from error
+        raise ValueError(f"the body is not a {kind.__name__}: {error}") from error

@@ -41,9 +41,11 @@ def check_config(config: RaftConfig, member: str) -> PeerAddress:
         log.warning("priorities: no member is called %s (members: %s)", strangers, ", ".join(names))
     for peer in config.members:
         if "#" in peer.name or "/" in peer.name or not peer.name:
-            raise ConfigError(f"members: {peer.name!r} is no name; one has neither '#' nor '/'")
+            raise ConfigError(f"members: {peer.name!r} is not a valid name; use neither '#' nor '/'")
         if peer.id is not None and peer.id.partition("#")[0] != peer.name:
-            raise ConfigError(f"members: {peer.id!r} is no id of {peer.name}; it is the name, or NAME#INDEX")
+            raise ConfigError(
+                f"members: {peer.id!r} is not an id of {peer.name}; it is the name, or NAME#INDEX"
+            )
     try:
         check_addresses(config.members)
     except ValueError as error:

@@ -35,7 +35,7 @@ class Transfer:
         state = self._state
         if to not in state.configuration.voters or to == state.id:
             raise UnsuitableTarget(
-                f"{to} is no other voter ({', '.join(state.configuration.voters)}); name one of them"
+                f"{to} is not another voter ({', '.join(state.configuration.voters)}); name one of them"
             )
         if self.to is not None:
             if self.to != to:

@@ -146,7 +146,9 @@ class AdminServer(Generic[EventT]):
     def _resume_after(self, request: web.Request) -> int:
         given = request.query.get("after") or request.headers.get("Last-Event-ID") or "0"
         if not (given.isascii() and given.isdigit() and len(given) < 20):
-            raise web.HTTPBadRequest(text=f"after={given[:32]!r} is no event id; give the last id seen, or 0")
+            raise web.HTTPBadRequest(
+                text=f"after={given[:32]!r} is not an event id; give the last id seen, or 0"
+            )
         after = int(given)
         incarnation = request.query.get("incarnation", self._observed.incarnation)
         if incarnation != self._observed.incarnation or after > self._observed.events.last_id:

@@ -99,7 +99,7 @@ spec:
                 format: int64
               acceptors:
                 default: 5
-                description: 'They decide: a majority of them has to be there. An odd number.'
+                description: 'They decide: a majority of them must be up. An odd number.'
                 maximum: 9
                 minimum: 1
                 type: integer

@@ -24,7 +24,7 @@ class PaxosGroupSpec(GroupSpec):
 
     proposers: int = Field(default=2, ge=1, le=5, description="They take values from clients, and compete.")
     acceptors: int = Field(
-        default=5, ge=1, le=9, description="They decide: a majority of them has to be there. An odd number."
+        default=5, ge=1, le=9, description="They decide: a majority of them must be up. An odd number."
     )
     learners: int = Field(default=1, ge=1, le=5, description="They only want to know what was chosen.")
     testing: Testing | None = Field(

@@ -44,7 +44,7 @@ async def change_membership(
     try:
         return _decode_membership(body)
     except msgspec.DecodeError as error:
-        raise MemberUnreachable(f"{base}/membership: no answer that can be read: {error}") from error
+        raise MemberUnreachable(f"{base}/membership: unreadable answer: {error}") from error
 
 
 async def hand_over(
@@ -56,7 +56,7 @@ async def hand_over(
     try:
         return _decode_transfer(body).leader
     except msgspec.DecodeError as error:
-        raise MemberUnreachable(f"{base}/transfer: no answer that can be read: {error}") from error
+        raise MemberUnreachable(f"{base}/transfer: unreadable answer: {error}") from error
 
 
 async def _post(http: aiohttp.ClientSession, url: str, proof: str, body: bytes, timeout_s: float) -> bytes:

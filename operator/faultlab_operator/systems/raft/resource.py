@@ -80,8 +80,7 @@ class RaftClusterSpec(Model):
     )
     heartbeat_interval: Duration = Field(
         default=Duration("50ms"),
-        description="How often a leader without news sends to its followers; at most a third of "
-        "electionTimeout.",
+        description="How often an idle leader contacts its followers; at most a third of electionTimeout.",
     )
     reads: Literal["linearizable", "lease", "follower", "stale"] = Field(
         default="linearizable",
@@ -112,7 +111,7 @@ class RaftClusterSpec(Model):
         default_factory=dict,
         max_length=9,
         description="By member name, 0 to 100: a leader hands over to a member of higher priority once that "
-        "has caught up. Who is not named has 0.",
+        "has caught up. The default is 0.",
     )
     max_uncommitted: Quantity = Field(
         default="64Mi",
@@ -240,13 +239,13 @@ class RaftClusterStatus(Status):
         default=None,
         ge=1,
         le=9,
-        description="With how many members the cluster began: those that never started are told so.",
+        description="The initial number of members; a member that has never started bootstraps with it.",
     )
     configuration: Configuration | None = Field(
         default=None, description="The configuration of the last leader that the operator saw."
     )
     voters: int | None = Field(default=None, ge=0, description="Members that decide.")
-    learners: int | None = Field(default=None, ge=0, description="Members that are still to learn the log.")
+    learners: int | None = Field(default=None, ge=0, description="Members still catching up with the log.")
 
 
 class RaftCluster(Resource):

@@ -144,7 +144,7 @@ def _rolled_out(members: Sequence[Member], before: Condition | None, now: dateti
         return False, CREATING, f"{_pods(members)} of {len(members)} member pods exist{waiting}"
     text = f"{_updated(members)} of {len(members)} members run the new template{waiting}"
     if waits is not None and _holds_up(waits, now):
-        advice = "no other member is restarted until it is well, or until the spec is corrected"
+        advice = "no other member is restarted until it recovers, or until the spec is corrected"
         return False, STUCK, f"{text}; {advice}"
     return False, ROLLING, text
 

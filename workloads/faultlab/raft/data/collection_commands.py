@@ -344,7 +344,7 @@ COMMANDS = (
     _write("SADD", -3, "Adds members to a set; how many are new.", _prepare_sadd),
     _write("SREM", -3, "Removes members of a set.", partial(_prepare, Op.REMOVE_MEMBERS, _SET)),
     _write(
-        "SPOP", -2, "Takes any member of a set, or so many.", partial(_prepare_pop, "spop", _SET, _ANY), True
+        "SPOP", -2, "Takes any member of a set, or COUNT.", partial(_prepare_pop, "spop", _SET, _ANY), True
     ),
     _read("SCARD", 2, "How many members a set has.", partial(_prepare, Op.COUNT_MEMBERS, _SET)),
     _read("SISMEMBER", 3, "Whether a set has a member.", partial(_prepare, Op.GET_MEMBER, _SET)),
@@ -360,14 +360,14 @@ COMMANDS = (
     _write(
         "ZPOPMIN",
         -2,
-        "Takes the member with the lowest score, or so many.",
+        "Takes the member with the lowest score, or COUNT.",
         partial(_prepare_pop, "zpopmin", _SORTED, _LOWEST),
         True,
     ),
     _write(
         "ZPOPMAX",
         -2,
-        "Takes the member with the highest score, or so many.",
+        "Takes the member with the highest score, or COUNT.",
         partial(_prepare_pop, "zpopmax", _SORTED, _HIGHEST),
         True,
     ),

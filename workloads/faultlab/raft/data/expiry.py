@@ -278,36 +278,34 @@ COMMANDS = (
         ),
         _prepare_set,
     ),
-    _write("SETEX", 4, "Sets a key that goes after so many seconds.", partial(_prepare_setex, "setex", 1000)),
+    _write("SETEX", 4, "Sets a key that expires after N seconds.", partial(_prepare_setex, "setex", 1000)),
     _write(
-        "PSETEX", 4, "Sets a key that goes after so many milliseconds.", partial(_prepare_setex, "psetex", 1)
+        "PSETEX", 4, "Sets a key that expires after N milliseconds.", partial(_prepare_setex, "psetex", 1)
     ),
-    _write(
-        "EXPIRE", -3, "Has a key go after so many seconds.", partial(_prepare_expire, "expire", _AFTER, 1000)
-    ),
+    _write("EXPIRE", -3, "Expires a key after N seconds.", partial(_prepare_expire, "expire", _AFTER, 1000)),
     _write(
         "PEXPIRE",
         -3,
-        "Has a key go after so many milliseconds.",
+        "Expires a key after N milliseconds.",
         partial(_prepare_expire, "pexpire", _AFTER, 1),
     ),
     _write(
         "EXPIREAT",
         -3,
-        "Has a key go at a Unix time in seconds.",
+        "Expires a key at a Unix time in seconds.",
         partial(_prepare_expire, "expireat", _AT, 1000),
     ),
     _write(
         "PEXPIREAT",
         -3,
-        "Has a key go at a Unix time in milliseconds.",
+        "Expires a key at a Unix time in milliseconds.",
         partial(_prepare_expire, "pexpireat", _AT, 1),
     ),
     _write("PERSIST", 2, "Has a key stay.", prepare_keys(Op.PERSIST)),
-    _read("TTL", "In how many seconds a key goes.", 1000, False),
-    _read("PTTL", "In how many milliseconds a key goes.", 1, False),
-    _read("EXPIRETIME", "The Unix time in seconds at which a key goes.", 1000, True),
-    _read("PEXPIRETIME", "The Unix time in milliseconds at which a key goes.", 1, True),
+    _read("TTL", "In how many seconds a key expires.", 1000, False),
+    _read("PTTL", "In how many milliseconds a key expires.", 1, False),
+    _read("EXPIRETIME", "The Unix time in seconds at which a key expires.", 1000, True),
+    _read("PEXPIRETIME", "The Unix time in milliseconds at which a key expires.", 1, True),
 )
 
 INSTRUCTIONS = (

@@ -19,7 +19,7 @@ def check_config(system: HostedSystem, config: GroupConfig, member: str) -> Grou
         raise ConfigError(f"member {member!r} is not among the members ({', '.join(names)})")
     for peer in config.members:
         if "#" in peer.name or "/" in peer.name or not peer.name:
-            raise ConfigError(f"members: {peer.name!r} is no name; one has neither '#' nor '/'")
+            raise ConfigError(f"members: {peer.name!r} is not a valid name; use neither '#' nor '/'")
         if peer.role not in system.roles:
             roles = ", ".join(system.roles)
             raise ConfigError(f"members: the role of {peer.name} is {peer.role!r}; it must be one of {roles}")

@@ -45,9 +45,9 @@ class Doorkeeper:
         """
         may_be = self._keyed or not self.listed or "#" in hello.sender or hello.sender in self._known
         if hello.sender not in self.listed and not may_be:
-            raise Refusal("sender", f"{hello.sender!r} is no member of {hello.cluster!r}")
+            raise Refusal("sender", f"{hello.sender!r} is not a member of {hello.cluster!r}")
         if hello.nonce in self._nonces:
-            raise Refusal("replayed", f"{hello.sender!r} began a handshake as one before it began")
+            raise Refusal("replayed", f"{hello.sender!r} replayed an earlier handshake")
         if len(self._nonces) >= _MAX_NONCES:
             del self._nonces[next(iter(self._nonces))]
         self._nonces[hello.nonce] = None

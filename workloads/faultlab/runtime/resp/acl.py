@@ -157,7 +157,7 @@ def _read(path: Path) -> dict[str, User]:
     try:
         users = msgspec.json.decode(data, type=_File).users
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
-        raise ConfigError(f"the clients' users {path} are not as they should be: {error}") from error
+        raise ConfigError(f"the clients' users {path} are invalid: {error}") from error
     by_name = {user.name: user for user in users}
     if len(by_name) != len(users):
         raise ConfigError(f"the clients' users {path}: a name occurs twice; name each user once")

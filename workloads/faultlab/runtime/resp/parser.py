@@ -180,7 +180,7 @@ class RequestParser:
         text = self._buffer[self._at + 1 : end]
         digits = text.removeprefix(b"-")
         if not digits.isdigit() or (digits[:1] == b"0" and text != b"0"):
-            raise ProtocolError(f"invalid {what} length: '{text.decode('ascii', 'replace')}' is no number")
+            raise ProtocolError(f"invalid {what} length: '{text.decode('ascii', 'replace')}' is not a number")
         self._taken_bytes += end + 2 - self._at
         self._at = end + 2
         return int(text)

@@ -147,5 +147,5 @@ class MembershipKeeper:
 
 def _refused(told: str, error: MemberRefused) -> str:
     if error.leader == told:
-        return f"{told} is to hand over first, and has found nobody yet"
+        return f"{told} must hand over first and has no successor yet"
     return f"{error.leader} has taken over from {told}" if error.leader else str(error)

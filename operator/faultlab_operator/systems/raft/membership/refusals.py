@@ -85,7 +85,7 @@ def next_refusal(
         return replace(first, blocked=f"it waits for its turn: {turn}", queued=True)
     blocked = _blocked(first, configuration, views)
     if first.runs and not blocked:
-        return replace(first, blocked="it has been started once more, and may be well", queued=True)
+        return replace(first, blocked="it has been started once more and may recover", queued=True)
     return replace(first, blocked=blocked)
 
 

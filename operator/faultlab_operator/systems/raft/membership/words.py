@@ -42,7 +42,7 @@ def membership_said(cluster: RaftCluster, outcome: Outcome) -> Said:
     """The condition `MembershipSettled`."""
     configuration, wanted = outcome.configuration, wanted_names(cluster)
     if configuration is None:
-        return False, STARTING, "no leader has said yet who decides"
+        return False, STARTING, "no leader has reported the voters yet"
     if outcome.refusal is not None:
         return _refused(outcome.refusal, outcome)
     if is_exactly(configuration, wanted):
