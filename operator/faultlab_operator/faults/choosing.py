@@ -61,8 +61,8 @@ def choose_now(
     chosen = fault.model_copy(deep=True)
     kind = FAULTS[fault.kind_name]
     kind.choose(chosen, scope, others)
-    does = f"would {kind.verb.do}" if fault.spec.dry_run else kind.verb.does
-    chosen.status.does = f"{does} {chosen.status.shown}"[:1024]
+    does = f"would {kind.describe(chosen, 'do')}" if fault.spec.dry_run else kind.describe(chosen)
+    chosen.status.does = does[:1024]
     chosen.status.namespace = scope.system.namespace
     chosen.status.leader_at_injection = fault.status.leader_at_injection or scope.leader
     return chosen.status

@@ -49,6 +49,8 @@ class Verb(NamedTuple):
     """As in "would cut demo-0"."""
     does: str
     done: str
+    manner: str = ""
+    """Follows the pods' names, as in "just before a write"."""
 
 
 class Proof(NamedTuple):
@@ -57,6 +59,8 @@ class Proof(NamedTuple):
     holds: bool
     said: str
     """In words, for a condition: what was found, or what is not as it should be."""
+    onsets: tuple[tuple[str, str], ...] = ()
+    """For a `triggered` fault: the pods on which it has begun, each with the time."""
 
 
 class Gesture(NamedTuple):
@@ -99,3 +103,14 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     about what is between members."""
     gestures: tuple[Gesture, ...] = ()
     """What the lab's page offers of it."""
+    verb_for: Callable[[FaultT], Verb | None] = lambda _: None
+    """A more exact verb for one fault, if the kind has several actions."""
+    kills: Callable[[FaultT], frozenset[str]] = lambda _: frozenset()
+    """The ids of containers that it ends on purpose; their restarts are not reported."""
+    aftermath_s: float = 0.0
+    """For how long after the heal a container's restart is still attributed to the fault."""
+
+    def describe(self, fault: FaultT, form: Literal["do", "does", "done"] = "does") -> str:
+        """What the fault does to whom, as in "pauses demo-0"."""
+        verb = self.verb_for(fault) or self.verb
+        return f"{getattr(verb, form)} {fault.status.shown} {verb.manner}".rstrip()

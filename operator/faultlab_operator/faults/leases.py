@@ -17,6 +17,7 @@ import contextlib
 import logging
 import math
 from collections.abc import Callable, Collection, Mapping
+from datetime import datetime, timedelta
 
 from faultlab_chaos.contract.wire import AnyInjection, InjectionsStatus, WantedInjections
 from faultlab_operator.core.clock import Clock
@@ -56,6 +57,8 @@ class NodeLease:
         """Faults of ours that stood on the node when this operator first spoke to its agent."""
         self.lapsed: set[str] = set()
         """Faults whose lease may have run out before it was renewed, or before they were to end."""
+        self.first_sent: dict[str, datetime] = {}
+        """Fault -> when the first request with it was sent that may have reached the agent."""
         self._due: dict[str, float] = {}
         """Wanted fault -> when its lease ends, or began to be missing for longer than one."""
         self._free_at = 0.0
@@ -90,6 +93,10 @@ class NodeLease:
         """Whether the agent is told of the fault and it does not stand, as far as is known: nobody renewed
         it."""
         return self._due.get(fault, math.inf) < self._clock.monotonic()
+
+    def confirmed_until(self, fault: str) -> float | None:
+        """Monotonic time until which the agent has confirmed the fault's lease; None if it has not."""
+        return self._due.get(fault) if any(each.id == fault for each in self.confirmed or ()) else None
 
     async def run(self) -> None:
         """Renews until cancelled. A node on which nothing is wanted is left alone once its agent has
@@ -138,11 +145,15 @@ class NodeLease:
         clock_ms, asked_at = self._agents_clock
         sent_at = self._clock.monotonic()
         valid_until_ms = clock_ms + int((sent_at - asked_at) * 1000) + VALID_MS
+        sent_before = self.first_sent
+        self.first_sent = {each.id: self._clock.now() for each in wanted} | sent_before
         try:
             status = await self._agents.put(self.node, WantedInjections(OWNER, wanted, valid_until_ms))
         except AgentError as error:
             if error.unsure and wanted:
                 self._free_at = sent_at + REQUEST_TIMEOUT_S + LEASE_S
+            elif not error.unsure:
+                self.first_sent = sent_before
             raise
         self._agents_clock = (status.clock_ms, sent_at)
         return status, sent_at
@@ -159,6 +170,7 @@ class Leases:
         self._agents = agents
         self._clock = clock
         self._wanted = wanted
+        self._started_at = clock.now()
         self._nodes: dict[str, NodeLease] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
@@ -198,6 +210,23 @@ class Leases:
             answers = {lease.next_answer for lease in waiting}
             await asyncio.wait(answers, timeout=left, return_when=asyncio.FIRST_COMPLETED)
 
+    def first_sent(self, fault_id: str, selected_at: datetime) -> dict[str, datetime]:
+        """By node, the earliest moment at which its agent can have learned of the fault."""
+        inherited = selected_at < self._started_at  # The previous operator may have sent it.
+        return {
+            node: selected_at if inherited else lease.first_sent[fault_id]
+            for node, lease in self._nodes.items()
+            if fault_id in lease.first_sent
+        }
+
+    def confirmed_until(self, fault_id: str) -> datetime | None:
+        """When the first of the fault's leases runs out; None unless all its nodes have confirmed one."""
+        ends = [lease.confirmed_until(fault_id) for lease in self.nodes_of(fault_id)]
+        if not ends or None in ends:
+            return None
+        left_s = min(end for end in ends if end is not None) - self._clock.monotonic()
+        return self._clock.now() + timedelta(seconds=left_s)
+
     def interrupted(self, fault_id: str) -> bool:
         """Whether the fault's lease ran out on some node since that was noted last, and does so no more."""
         return any(fault_id in lease.lapsed for lease in self._nodes.values())
@@ -211,6 +240,7 @@ class Leases:
         """Keeps nothing of faults that are not known any more."""
         for lease in self._nodes.values():
             lease.lapsed &= set(known)
+            lease.first_sent = {fault: at for fault, at in lease.first_sent.items() if fault in known}
 
     def overdue(self, fault_id: str) -> list[NodeLease]:
         """The nodes whose agents did not confirm the fault for longer than its lease lasts."""

@@ -21,8 +21,10 @@ from faultlab_operator.errors import BadSpec
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.choosing import choose, choose_now
-from faultlab_operator.faults.contract import LEASE_MS, Proof
+from faultlab_operator.faults.continuity import AGENT_WAIT_S, Continuity
+from faultlab_operator.faults.contract import Proof
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
+from faultlab_operator.faults.impact import affected_pods, describe_restarts, record_onsets, record_restarts
 from faultlab_operator.faults.leases import Leases, NodeLease, Wanted
 from faultlab_operator.faults.pods import PodAt
 from faultlab_operator.faults.resource import FaultResource
@@ -50,7 +52,6 @@ PROVE_WINDOW_S = 3.0
 """How long probes are repeated at once; then EffectObserved is False and they go on each second."""
 VERIFY_WINDOW_S = 10.0
 """How long probes are repeated after the heal; then HealVerified is False for good."""
-AGENT_WAIT_S = 1.5
 SOON_S = 0.1
 HOLD_S = 0.5
 FOLLOW_S = 0.2
@@ -64,8 +65,9 @@ class FaultReconciler:
         self._agents = agents
         self._leases = Leases(self._agents, services.clock, self._wanted)
         self._choosing = asyncio.Lock()
-        self._mine: set[str] = set()
-        """Faults that this process injected, or found standing without a gap."""
+        self._continuity = Continuity(self._leases)
+        self._announced: set[tuple[str, str]] = set()
+        """(fault, pod's uid) for which the pod has its Event."""
         self._proven: dict[str, frozenset[str]] = {}
         """The containers among which a fault was last proven."""
         self._posting: set[asyncio.Task[None]] = set()
@@ -88,8 +90,11 @@ class FaultReconciler:
             raise BadSpec(f"{key}: {model_problem(error)}") from error
         status = fault.status
         write = Writer(self._services, obj, fault, self._posting)
+        watching = self._watches_restarts(fault)
+        if watching:
+            await self._report_restarts(fault, write)
         if status.heal_verified_at or write.is_false("HealVerified"):
-            return None
+            return TRY_AGAIN_S if watching else None
         if status.healed_at:
             return await self._verify_heal(fault, write)
         if is_finished(obj) and not tries_again(obj):
@@ -112,7 +117,8 @@ class FaultReconciler:
 
     def _forget_gone(self) -> None:
         known = {fault_id(obj) for obj in self._all()}
-        self._mine &= known
+        self._continuity.forget(known)
+        self._announced = {each for each in self._announced if each[0] in known}
         self._leases.forget(known)
         self._proven = {fault: pods for fault, pods in self._proven.items() if fault in known}
 
@@ -126,7 +132,7 @@ class FaultReconciler:
     def _pods_of(self, fault: FaultResource) -> dict[str, PodAt]:
         """Where the pods that the fault touches run now."""
         names = FAULTS[fault.kind_name].touches(fault)
-        return place_pods(names, fault.status.namespace or fault.metadata.namespace, self._services.cache)
+        return place_pods(names, fault.target_namespace, self._services.cache)
 
     async def _choose(self, obj: Object, fault: FaultResource, write: Writer) -> float | None:
         if heal_asked(obj):
@@ -142,15 +148,16 @@ class FaultReconciler:
                 return TRY_AGAIN_S
             fault.status = status
             status.message = None
-            verb = FAULTS[fault.kind_name].verb
+            kind = FAULTS[fault.kind_name]
             if fault.spec.dry_run:
-                would = f"would {verb.do} {status.shown}"
+                would = f"would {kind.describe(fault, 'do')}"
                 write.condition("Selected", True, "DryRun", would)
-                write.condition("Injected", False, "DryRun", f"dryRun: true {verb.does} nothing")
+                write.condition("Injected", False, "DryRun", f"dryRun: true {kind.verb.does} nothing")
                 await write.save("DryRun", would)
                 return None
-            write.condition("Selected", True, "Chosen", f"{verb.does} {status.shown}")
-            await write.save("Selected", f"{verb.does} {status.shown}")
+            record_restarts(fault, self._services.cache)
+            write.condition("Selected", True, "Chosen", kind.describe(fault))
+            await write.save("Selected", kind.describe(fault))
         current = self._services.cache.get(fault.kind_name, write.namespace, write.name)
         if current is None or fault_id(current) != fault.id:
             return 0.0  # Deleted meanwhile; one of the same name is another fault.
@@ -174,15 +181,16 @@ class FaultReconciler:
         late = await self._leases.settle(nodes, AGENT_WAIT_S)
         problem = _problem(fault.id, nodes, late) if nodes else "no pod of it runs"
         now = self._services.clock.now()
+        self._announce(fault, write)  # Even a failed injection may have hit some pods.
         if problem:
             return await self._injection_fails(write, problem)
         status = fault.status
         status.injected_at = rfc3339(now)
         status.heals_at = rfc3339(now + timedelta(milliseconds=fault.spec.lasts.ms))
         write.condition("Injected", True, "Applied", "every agent has applied it")
-        self._mine.add(fault.id)
-        done = FAULTS[fault.kind_name].verb.done
-        await write.save("Injected", f"{done} {status.shown} until {status.heals_at}")
+        self._continuity.note_injection(fault, write, self._pods_of(fault))
+        done = FAULTS[fault.kind_name].describe(fault, "does" if fault.spec.triggered else "done")
+        await write.save("Injected", f"{done} until {status.heals_at}")
         return await self._prove(fault, write)
 
     async def _injection_fails(self, write: Writer, problem: str) -> float | None:
@@ -204,14 +212,15 @@ class FaultReconciler:
         assert status.injected_at is not None
         containers = self._containers(fault)
         proof = await self._measure(fault, stands=True)
+        record_onsets(status, dict(proof.onsets))
         now = self._services.clock.now()
         if proof.holds:
             self._proven[fault.id] = containers
             if status.observed_at is None:
                 status.observed_at = rfc3339(now)
             write.condition("EffectObserved", True, "ProbesAgree", proof.said)
-            does = FAULTS[fault.kind_name].verb.does
-            await write.save("EffectObserved", f"probes prove that it {does} {status.shown}")
+            does = FAULTS[fault.kind_name].describe(fault)
+            await write.save("EffectObserved", f"probes prove that it {does}")
             return self._pause(fault)
         trying_since = write.since("EffectObserved") or status.injected_at
         trying = now - parse_rfc3339(trying_since) < timedelta(seconds=PROVE_WINDOW_S)
@@ -227,9 +236,12 @@ class FaultReconciler:
     async def _hold(self, fault: FaultResource, write: Writer) -> float | None:
         """Leases are renewed elsewhere: here is what changes while the fault stands."""
         self._leases.sync()
-        await self._note_interruption(fault, write)
-        await self._note_absence(fault, write)
+        await self._continuity.note_interruption(fault, write)
+        await self._continuity.note_absence(fault, write)
         await self._note_restarts(fault, write)
+        self._announce(fault, write)
+        self._continuity.vouch(fault)
+        await write.save()
         if self._leases.overdue(fault.id):
             return self._pause(fault)
         if not write.is_true("EffectObserved"):
@@ -238,59 +250,27 @@ class FaultReconciler:
             return SOON_S
         return self._pause(fault)
 
-    async def _note_interruption(self, fault: FaultResource, write: Writer) -> None:
-        """Says so when the fault does not stand, or did not all the time: nobody renewed its lease."""
-        lapsed = self._leases.interrupted(fault.id)
-        if fault.id not in self._mine:
-            nodes = self._leases.nodes_of(fault.id)
-            await self._leases.settle(nodes, AGENT_WAIT_S)
-            if all(lease.settled for lease in nodes):
-                self._mine.add(fault.id)
-                lapsed = lapsed or any(lease.found is None or fault.id not in lease.found for lease in nodes)
-        away = self._leases.overdue(fault.id)
-        if away and write.reason("EffectObserved") != "LeaseRanOut":
-            where = ", ".join(lease.node for lease in away)
-            write.condition("EffectObserved", None, "LeaseRanOut", f"nothing of it stands on node {where}")
-            await self._interrupted(
-                write, f"nothing of it stands anywhere until the agent of node {where} is back"
-            )
-        elif lapsed and not away:
-            write.condition("EffectObserved", None, "Probing", "injected again")
-            until = fault.status.heals_at
-            await self._interrupted(write, f"it healed for a while and stands again until {until}")
-            self._leases.note_interruption(fault.id)
+    def _announce(self, fault: FaultResource, write: Writer) -> None:
+        """Posts an Event on each affected pod, whose owner may not be able to see the fault itself."""
+        does = FAULTS[fault.kind_name].describe(fault)
+        message = f"{fault.kind_name} {write.namespace}/{write.name} {does} (duration {fault.spec.lasts})"
+        for pod in affected_pods(fault, self._services.cache):
+            if (hit := (fault.id, pod["metadata"].get("uid", ""))) not in self._announced:
+                self._announced.add(hit)
+                write.post(pod, "FaultInjected", message, warning=True)
 
-    async def _note_early_end(self, fault: FaultResource, write: Writer, nodes: list[NodeLease]) -> None:
-        """Says so when the fault may have ended before its time: nobody saw it stand to its end.
+    def _watches_restarts(self, fault: FaultResource) -> bool:
+        status = fault.status
+        if not status.injected_at or not status.healed_at:
+            return bool(status.injected_at)
+        since_heal = self._services.clock.now() - parse_rfc3339(status.healed_at)
+        return since_heal.total_seconds() < FAULTS[fault.kind_name].aftermath_s
 
-        An operator that comes back after the end knows that it stood if the agents still found it, or if
-        the lease that it was injected with outlasts its duration.
-        """
-        if not fault.status.injected_at or write.is_true("Interrupted"):
-            return
-        outlasted = fault.spec.lasts.ms <= LEASE_MS
-        found = all(lease.found is not None and fault.id in lease.found for lease in nodes)
-        stood = found or outlasted or fault.id in self._mine
-        if not stood or self._leases.interrupted(fault.id):
-            await self._interrupted(write, "it may have healed before its time")
-
-    async def _interrupted(self, write: Writer, what: str) -> None:
-        message = (
-            f"the lease of {LEASE_MS / 1000:.0f} s ran out before it was renewed (the operator or an "
-            f"agent was away): {what}"
-        )
-        write.condition("Interrupted", True, "LeaseRanOut", message)
-        await write.save("Interrupted", message, warning=True)
-
-    async def _note_absence(self, fault: FaultResource, write: Writer) -> None:
-        """Says when an agent does not renew, and when it does again; within the lease nothing is lost."""
-        errors = [lease.error for lease in self._leases.nodes_of(fault.id) if lease.error]
-        if errors and not write.is_false("Renewed"):
-            write.condition("Renewed", False, "AgentUnreachable", "; ".join(errors))
-            await write.save("NotRenewed", "; ".join(errors), warning=True)
-        elif not errors and write.is_false("Renewed"):
-            write.condition("Renewed", True, "Renewed", "all agents renew it again")
-            await write.save()
+    async def _report_restarts(self, fault: FaultResource, write: Writer) -> None:
+        if record_restarts(fault, self._services.cache):
+            message = describe_restarts(fault.status.restarts)
+            write.condition("Restarted", True, "ContainerRestarted", message)
+            await write.save("ContainerRestarted", message, warning=True)
 
     async def _note_restarts(self, fault: FaultResource, write: Writer) -> None:
         """A pod that started again is under the fault again; that it is has to be proven again."""
@@ -312,7 +292,9 @@ class FaultReconciler:
         if status == fault.status:
             return False
         fault.status = status
-        does = f"{FAULTS[fault.kind_name].verb.does} {status.shown}"
+        if not fault.spec.triggered:
+            record_onsets(status, dict.fromkeys(self._pods_of(fault), rfc3339(self._services.clock.now())))
+        does = FAULTS[fault.kind_name].describe(fault)
         write.condition("Selected", True, "Followed", does)
         write.condition("EffectObserved", None, "Probing", "the role moved")
         await write.save("Followed", f"the role moved: {does}")
@@ -330,9 +312,10 @@ class FaultReconciler:
             write.condition("Healed", None, "Healing", _problem(fault.id, nodes, late))
             await write.save()
             return SOON_S
-        await self._note_early_end(fault, write, nodes)
+        await self._continuity.note_early_end(fault, write, nodes)
         status = fault.status
         status.healed_at = rfc3339(now.now())
+        status.vouched_until = None
         if not status.injected_at:
             write.condition("Injected", False, "Cancelled", "ended before it was injected")
         how = "its lease ended" if late else "every agent removed it"

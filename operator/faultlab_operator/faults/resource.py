@@ -4,7 +4,7 @@ A kind's spec and status rest on these and add their own. Its descriptions may b
 writing a field again.
 """
 
-from typing import Annotated, Any, ClassVar, Final
+from typing import Annotated, Any, ClassVar, Final, Literal
 
 from pydantic import Field, GetJsonSchemaHandler
 from pydantic_core import core_schema
@@ -18,6 +18,7 @@ from faultlab_operator.api.base import (
     OneOf,
     Resource,
     Rule,
+    ShownName,
     Status,
     SystemReference,
     Text,
@@ -165,9 +166,43 @@ class FaultSpec(_InOrder):
         return False
 
     @property
+    def triggered(self) -> bool:
+        """Whether injecting only arms the fault: it begins later, and its proof says when."""
+        return False
+
+    @property
     def lasts(self) -> Duration:
         """From its injection to its heal."""
         return self.duration
+
+
+MAX_TRACKED: Final = 128
+"""Most pods, and most containers, that a fault's status lists."""
+
+State = Literal["Waiting", "Refused", "DryRun", "Injecting", "Failed", "Active", "Healed"]
+
+
+class Onset(Model):
+    """When the fault began on one pod."""
+
+    name: ShownName
+    began_at: Time = Field(description="The earliest moment at which the fault can have acted on this pod.")
+
+
+class Restarts(Model):
+    """How often containers of one pod were restarted."""
+
+    name: ShownName
+    count: int
+
+
+class WatchedContainer(Model):
+    """A container as the operator last saw it."""
+
+    pod: ShownName
+    name: str = Field(max_length=63)
+    id: str = Field(max_length=253)
+    restart_count: int
 
 
 class FaultStatus(_InOrder, Status):
@@ -179,6 +214,29 @@ class FaultStatus(_InOrder, Status):
     leader_at_injection: str | None = Field(default=None, max_length=63)
     does: Text | None = Field(default=None, description="What it does to whom, in words.")
     seed: int | None = Field(default=None, description="That was used to choose.")
+    state: State | None = Field(default=None, description="The conditions, summed up in one word.")
+    reason: str | None = Field(
+        default=None, max_length=128, description="Why it is waiting or was refused, or what went wrong."
+    )
+    began_at: Time | None = Field(
+        default=None, description="The earliest moment at which it can have acted on any pod."
+    )
+    onsets: list[Onset] = Field(
+        default_factory=list, max_length=MAX_TRACKED, description="When it began on each pod."
+    )
+    vouched_until: Time | None = Field(
+        default=None,
+        description="The nodes have confirmed a lease until then. If that time has passed, the fault may "
+        "have ended by itself, whatever the conditions say: the operator or an agent is away.",
+    )
+    restarts: list[Restarts] = Field(
+        default_factory=list,
+        max_length=MAX_TRACKED,
+        description="Pods with containers that were restarted under the fault and that no fault killed.",
+    )
+    containers: list[WatchedContainer] = Field(
+        default_factory=list, max_length=MAX_TRACKED, description="The containers watched for restarts."
+    )
     injected_at: Time | None = Field(default=None, description="All nodes have applied it.")
     observed_at: Time | None = Field(default=None, description="Its effect was measured.")
     heals_at: Time | None = Field(default=None, description="When the fault is to end.")
@@ -202,7 +260,13 @@ class FaultResource(Resource):
     columns: ClassVar[tuple[Column, ...]] = (
         Column("Injected", '.status.conditions[?(@.type=="Injected")].status'),
         Column("Healed", '.status.conditions[?(@.type=="Healed")].status'),
+        Column("State", ".status.state"),
+        Column("Reason", ".status.reason", description="Why it is waiting, was refused or went wrong."),
+        Column(
+            "Vouched-Until", ".status.vouchedUntil", description="After this time the row is out of date."
+        ),
         Column("Duration", ".spec.duration", wide=True),
+        Column("Message", ".status.message", wide=True),
         AGE,
     )
     root_rules: ClassVar[tuple[Rule, ...]] = (
@@ -219,6 +283,11 @@ class FaultResource(Resource):
 
     spec: FaultSpec
     status: FaultStatus = Field(default_factory=FaultStatus)
+
+    @property
+    def target_namespace(self) -> str:
+        """The namespace of the pods that it affects."""
+        return self.status.namespace or self.metadata.namespace
 
     @property
     def id(self) -> str:

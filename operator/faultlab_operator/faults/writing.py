@@ -5,7 +5,7 @@ from typing import Any
 
 from faultlab_operator.core import Services
 from faultlab_operator.core.cache import Object
-from faultlab_operator.faults.resource import FaultResource
+from faultlab_operator.faults.resource import FaultResource, State
 from faultlab_operator.faults.standing import of_scenario, passes
 from faultlab_operator.kube.conditions import condition_is, set_condition
 
@@ -85,12 +85,33 @@ class Writer:
         """Writes the status where it changed, and has the Event posted: no cut waits for that."""
         status = self.fault.status
         status.observed_generation = self.fault.metadata.generation
+        status.state, status.reason = self._summary()
         document: dict[str, Any] = status.wire()
         await self._services.kube.patch_status(
             self.fault.kind_name, self.namespace, self.name, document, uid=self.fault.metadata.uid
         )
         if event:
-            kind = "Warning" if warning else "Normal"
-            task = asyncio.create_task(self._services.kube.create_event(self._obj, kind, event, message))
-            self._posting.add(task)
-            task.add_done_callback(self._posting.discard)
+            self.post(self._obj, event, message, warning=warning)
+
+    def post(self, about: Object, reason: str, message: str, *, warning: bool) -> None:
+        """Posts an Event in the background."""
+        kind = "Warning" if warning else "Normal"
+        task = asyncio.create_task(self._services.kube.create_event(about, kind, reason, message))
+        self._posting.add(task)
+        task.add_done_callback(self._posting.discard)
+
+    def _summary(self) -> tuple[State, str | None]:
+        """The columns STATE and REASON of `kubectl get`, whose paths cannot choose among conditions."""
+        status = self.fault.status
+        if not self.is_true("Selected"):
+            return "Refused" if self.is_false("Selected") else "Waiting", self.reason("Selected")
+        if self.fault.spec.dry_run:
+            return "DryRun", None
+        if self.is_false("Injected"):
+            return "Failed", self.reason("Injected")
+        problems = [
+            *filter(self.is_false, ("HealVerified", "EffectObserved", "Renewed")),
+            *filter(self.is_true, ("Interrupted", "Restarted")),
+        ]
+        reason = self.reason(problems[0]) if problems else None
+        return "Healed" if status.healed_at else "Active" if status.injected_at else "Injecting", reason

@@ -19,6 +19,9 @@ _PEERS_FOLDER: Final = "/etc/faultlab/peers"
 PEER_KEY_FILE: Final = f"{_PEERS_FOLDER}/key"
 """For the members' configuration."""
 
+_SILENCE_ALLOWED_S: Final = 3900
+"""Longer than the longest fault (1 h): a kubelet cannot tell a paused member from a hung one."""
+
 _PORTS: Final = {"client": CLIENT_PORT, "peer": PEER_PORT, "admin": ADMIN_PORT}
 
 
@@ -58,7 +61,7 @@ def member_pod(
                 "resources": resources(wanted),
                 "securityContext": CONTAINER_SECURITY,
                 "livenessProbe": http_probe(
-                    "/healthz", "admin", period_s=5, failures=6, timeout_s=3, delay_s=10
+                    "/healthz", "admin", period_s=5, failures=_SILENCE_ALLOWED_S // 5, timeout_s=3, delay_s=10
                 ),
                 "readinessProbe": http_probe("/readyz", "admin", period_s=1, failures=2),
                 # Why a member refused to start is in its pod's status.

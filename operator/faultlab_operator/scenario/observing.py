@@ -125,6 +125,7 @@ def _interruption(obj: Mapping[str, Any]) -> str:
 
 def _record(obj: Mapping[str, Any]) -> FaultRecord:
     status, selected = obj.get("status") or {}, _condition(obj, "Selected")
+    spec = obj.get("spec") or {}
     return FaultRecord(
         name=obj["metadata"]["name"],
         kind=obj["kind"],
@@ -136,6 +137,11 @@ def _record(obj: Mapping[str, Any]) -> FaultRecord:
         cut_edges=cut_edges(obj),
         message=status.get("message") or "",
         does=str(selected.get("message")) if selected.get("status") == "True" else "",
+        began_at=status.get("beganAt"),
+        onsets={each["name"]: each["beganAt"] for each in status.get("onsets") or ()},
+        when=spec.get("when") or "",
+        action=spec.get("action") or "",
+        restarts={each["name"]: each["count"] for each in status.get("restarts") or ()},
     )
 
 

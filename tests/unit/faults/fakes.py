@@ -37,6 +37,8 @@ class FakeKube:
     def __init__(self, cache: Cache) -> None:
         self.cache = cache
         self.events: list[tuple[str, str]] = []
+        self.pod_events: list[tuple[str, str]] = []
+        """The pod's name and the message."""
         self.strangers: list[dict[str, Any]] = []
         """Pods that are not the lab's, as a selector by labels finds them."""
 
@@ -75,8 +77,11 @@ class FakeKube:
         self.cache.drop(known)
         return True
 
-    async def create_event(self, _involved: Mapping[str, Any], _kind: str, reason: str, message: str) -> None:
-        self.events.append((reason, message))
+    async def create_event(self, involved: Mapping[str, Any], _kind: str, reason: str, message: str) -> None:
+        if involved["kind"] == "Pod":
+            self.pod_events.append((involved["metadata"]["name"], message))
+        else:
+            self.events.append((reason, message))
 
     def _put(self, obj: dict[str, Any]) -> dict[str, Any]:
         metadata = obj["metadata"]

@@ -157,6 +157,12 @@ def test_pods_fit_the_restricted_security_level(name: str) -> None:
         assert "hostPath" not in volume
 
 
+def test_no_liveness_probe_gives_up_during_the_longest_pause() -> None:
+    (spec,) = pod_specs("raft-defaults")
+    probe = spec["containers"][0]["livenessProbe"]
+    assert (probe["failureThreshold"] - 1) * probe["periodSeconds"] > 3600
+
+
 def test_liveness_and_readiness_ask_different_questions() -> None:
     (spec,) = pod_specs("raft-defaults")
     (container,) = spec["containers"]

@@ -306,6 +306,95 @@ spec:
                 type: integer
                 description: That was used to choose.
                 format: int64
+              state:
+                enum:
+                - Waiting
+                - Refused
+                - DryRun
+                - Injecting
+                - Failed
+                - Active
+                - Healed
+                type: string
+                description: The conditions, summed up in one word.
+              reason:
+                maxLength: 128
+                type: string
+                description: Why it is waiting or was refused, or what went wrong.
+              beganAt:
+                maxLength: 40
+                type: string
+                description: The earliest moment at which it can have acted on any pod.
+              onsets:
+                default: []
+                description: When it began on each pod.
+                items:
+                  description: When the fault began on one pod.
+                  properties:
+                    name:
+                      maxLength: 63
+                      type: string
+                    beganAt:
+                      description: The earliest moment at which the fault can have acted on this pod.
+                      maxLength: 40
+                      type: string
+                  required:
+                  - name
+                  - beganAt
+                  type: object
+                maxItems: 128
+                type: array
+              vouchedUntil:
+                maxLength: 40
+                type: string
+                description: 'The nodes have confirmed a lease until then. If that time has passed, the
+                  fault may have ended by itself, whatever the conditions say: the operator or an agent
+                  is away.'
+              restarts:
+                default: []
+                description: Pods with containers that were restarted under the fault and that no fault
+                  killed.
+                items:
+                  description: How often containers of one pod were restarted.
+                  properties:
+                    name:
+                      maxLength: 63
+                      type: string
+                    count:
+                      type: integer
+                      format: int64
+                  required:
+                  - name
+                  - count
+                  type: object
+                maxItems: 128
+                type: array
+              containers:
+                default: []
+                description: The containers watched for restarts.
+                items:
+                  description: A container as the operator last saw it.
+                  properties:
+                    pod:
+                      maxLength: 63
+                      type: string
+                    name:
+                      maxLength: 63
+                      type: string
+                    id:
+                      maxLength: 253
+                      type: string
+                    restartCount:
+                      type: integer
+                      format: int64
+                  required:
+                  - pod
+                  - name
+                  - id
+                  - restartCount
+                  type: object
+                maxItems: 128
+                type: array
               injectedAt:
                 maxLength: 40
                 type: string
@@ -375,9 +464,24 @@ spec:
     - name: Healed
       type: string
       jsonPath: .status.conditions[?(@.type=="Healed")].status
+    - name: State
+      type: string
+      jsonPath: .status.state
+    - name: Reason
+      type: string
+      jsonPath: .status.reason
+      description: Why it is waiting, was refused or went wrong.
+    - name: Vouched-Until
+      type: string
+      jsonPath: .status.vouchedUntil
+      description: After this time the row is out of date.
     - name: Duration
       type: string
       jsonPath: .spec.duration
+      priority: 1
+    - name: Message
+      type: string
+      jsonPath: .status.message
       priority: 1
     - name: Age
       type: date

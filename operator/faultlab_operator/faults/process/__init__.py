@@ -3,7 +3,14 @@
 from typing import Final
 
 from faultlab_operator.faults.contract import FaultKind, Gesture, Verb
-from faultlab_operator.faults.process.processes import OBSTACLES, choose, injections, prove, targets_of
+from faultlab_operator.faults.process.processes import (
+    OBSTACLES,
+    choose,
+    injections,
+    prove,
+    targets_of,
+    verb_for,
+)
 from faultlab_operator.faults.process.resource import ProcessFault
 
 FAULT: Final = FaultKind(
@@ -16,6 +23,10 @@ FAULT: Final = FaultKind(
     prove=prove,
     obstacles=OBSTACLES,
     makes=lambda fault: "paused" if fault.spec.action == "pause" else "killed",
+    verb_for=verb_for,
+    kills=lambda fault: frozenset(victim.container for victim in fault.status.killed),
+    # A kubelet's SIGTERM to a paused process is delivered only when the pause ends.
+    aftermath_s=10.0,
     gestures=(
         Gesture(
             "pause",

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from faultlab_chaos.contract.wire import AnyInjection, ProcessInjection
+from faultlab_chaos.contract.wire import AnyInjection, InjectionState, ProcessInjection
 from faultlab_operator.core.clock import parse_rfc3339, rfc3339
-from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope
+from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope, Verb
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.pods import PodAt
 from faultlab_operator.faults.process.resource import ProcessFault, Victim
@@ -56,6 +56,12 @@ def _is_time(fault: ProcessFault, now: datetime) -> bool:
     if last is None:
         return True
     return every is not None and (now - parse_rfc3339(last)).total_seconds() >= every.seconds
+
+
+def verb_for(fault: ProcessFault) -> Verb:
+    if fault.spec.action == "kill":
+        return Verb("kill", "kills", "killed")
+    return Verb("pause", "pauses", "paused", "just before a write" if fault.spec.when else "")
 
 
 def targets_of(fault: ProcessFault) -> frozenset[str]:
@@ -110,11 +116,23 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, stands: boo
     if not stands:
         left = ", ".join(sorted(states))
         return Proof(not left, f"{left} are still held" if left else "nothing of them is held any more")
+    onsets = _onsets(fault, states) if fault.spec.triggered else ()
     for name in fault.status.targets:
         state = states.get(name)
         if state is None and name in at:
-            return Proof(False, f"nothing is known of the processes of {name}")
+            return Proof(False, f"nothing is known of the processes of {name}", onsets)
         if state is not None and not state.applied:
-            return Proof(False, f"{name}: {state.message}")
+            return Proof(False, f"{name}: {state.message}", onsets)
     done = "ended" if fault.spec.action == "kill" else "stand still"
-    return Proof(True, f"the processes of {fault.status.shown} {done}, as the kernel shows them")
+    return Proof(True, f"the processes of {fault.status.shown} {done}, as the kernel shows them", onsets)
+
+
+def _onsets(fault: ProcessFault, states: Mapping[str, InjectionState]) -> tuple[tuple[str, str], ...]:
+    """When each member reached its mark, by the clock of its node, which also dates its operations."""
+    onsets = []
+    for name, state in states.items():
+        if state.marked_unix_ns:
+            onsets.append((name, rfc3339(datetime.fromtimestamp(state.marked_unix_ns / 1e9, UTC))))
+        elif state.applied and fault.status.injected_at:  # An older agent does not say when.
+            onsets.append((name, fault.status.injected_at))
+    return tuple(onsets)

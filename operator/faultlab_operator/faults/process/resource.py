@@ -77,6 +77,10 @@ class ProcessFaultSpec(FaultSpec):
         return self.target.follow or self.every is not None or self.restart_after is not None
 
     @property
+    def triggered(self) -> bool:
+        return self.when is not None
+
+    @property
     def lasts(self) -> Duration:
         """A pause is over when its member goes on."""
         return self.restart_after or self.duration if self.action == "pause" else self.duration

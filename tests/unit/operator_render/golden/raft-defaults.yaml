@@ -152,7 +152,7 @@ spec:
         faultlab.dev/system-kind: RaftCluster
         faultlab.dev/system-name: demo
       annotations:
-        faultlab.dev/config-hash: 82471a6d4ea01d18
+        faultlab.dev/config-hash: 4d05fd3f3d2d8256
     spec:
       terminationGracePeriodSeconds: 5
       automountServiceAccountToken: false
@@ -223,7 +223,7 @@ spec:
           initialDelaySeconds: 10
           periodSeconds: 5
           timeoutSeconds: 3
-          failureThreshold: 6
+          failureThreshold: 780
           successThreshold: 1
         readinessProbe:
           httpGet:

@@ -170,7 +170,7 @@ spec:
         faultlab.dev/system-kind: RaftCluster
         faultlab.dev/system-name: demo
       annotations:
-        faultlab.dev/config-hash: 907ac71dc1c28f06
+        faultlab.dev/config-hash: e2495728b6e937dd
     spec:
       terminationGracePeriodSeconds: 6
       automountServiceAccountToken: false
@@ -242,7 +242,7 @@ spec:
           initialDelaySeconds: 10
           periodSeconds: 5
           timeoutSeconds: 3
-          failureThreshold: 6
+          failureThreshold: 780
           successThreshold: 1
         readinessProbe:
           httpGet:

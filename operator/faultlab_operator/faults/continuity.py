@@ -1,0 +1,106 @@
+"""What a fault's status says about its leases: since when, until when, and whether there was a gap."""
+
+from datetime import timedelta
+from typing import Final
+
+from faultlab_operator.core.clock import parse_rfc3339, rfc3339
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.contract import LEASE_MS
+from faultlab_operator.faults.impact import record_onsets
+from faultlab_operator.faults.leases import Leases, NodeLease
+from faultlab_operator.faults.pods import PodAt
+from faultlab_operator.faults.resource import FaultResource
+from faultlab_operator.faults.writing import Writer
+
+AGENT_WAIT_S: Final = 1.5
+VOUCH_STEP: Final = timedelta(seconds=1.5)
+"""`vouchedUntil` advances by at least this much, so only every second renewal costs a status write."""
+
+
+class Continuity:
+    """Writes what the leases show into faults' statuses."""
+
+    def __init__(self, leases: Leases) -> None:
+        self._leases = leases
+        self._mine: set[str] = set()
+        """Faults that this process injected, or found in effect without a gap."""
+
+    def forget(self, known: set[str]) -> None:
+        """Drops what is remembered of all other faults."""
+        self._mine &= known
+
+    def note_injection(self, fault: FaultResource, write: Writer, pods: dict[str, PodAt]) -> None:
+        """Dates the fault by the requests to the agents: it acts before their answers arrive."""
+        self._mine.add(fault.id)
+        self.vouch(fault)
+        selected_at = write.since("Selected")
+        assert selected_at is not None
+        sent = self._leases.first_sent(fault.id, parse_rfc3339(selected_at))
+        if fault.spec.triggered or not sent:
+            return
+        first = min(sent.values())
+        # A fault between members affects a pod as soon as any other node has applied its part.
+        by_node = sent if FAULTS[fault.kind_name].makes(fault) else {}
+        record_onsets(fault.status, {name: rfc3339(by_node.get(at.node, first)) for name, at in pods.items()})
+
+    def vouch(self, fault: FaultResource) -> None:
+        """Advances `vouchedUntil` to the end of the confirmed leases, but not past the heal."""
+        status, until = fault.status, self._leases.confirmed_until(fault.id)
+        if until is None or status.heals_at is None:
+            return
+        if status.vouched_until is None or until - parse_rfc3339(status.vouched_until) >= VOUCH_STEP:
+            status.vouched_until = rfc3339(min(until, parse_rfc3339(status.heals_at)))
+
+    async def note_interruption(self, fault: FaultResource, write: Writer) -> None:
+        """Says so when the fault does not stand, or did not all the time: nobody renewed its lease."""
+        lapsed = self._leases.interrupted(fault.id)
+        if fault.id not in self._mine:
+            nodes = self._leases.nodes_of(fault.id)
+            await self._leases.settle(nodes, AGENT_WAIT_S)
+            if all(lease.settled for lease in nodes):
+                self._mine.add(fault.id)
+                lapsed = lapsed or any(lease.found is None or fault.id not in lease.found for lease in nodes)
+        away = self._leases.overdue(fault.id)
+        if away and write.reason("EffectObserved") != "LeaseRanOut":
+            where = ", ".join(lease.node for lease in away)
+            write.condition("EffectObserved", None, "LeaseRanOut", f"nothing of it stands on node {where}")
+            await self._interrupted(
+                write, f"nothing of it stands anywhere until the agent of node {where} is back"
+            )
+        elif lapsed and not away:
+            write.condition("EffectObserved", None, "Probing", "injected again")
+            until = fault.status.heals_at
+            await self._interrupted(write, f"it healed for a while and stands again until {until}")
+            self._leases.note_interruption(fault.id)
+
+    async def note_early_end(self, fault: FaultResource, write: Writer, nodes: list[NodeLease]) -> None:
+        """Says so when the fault may have ended before its time: nobody saw it stand to its end.
+
+        An operator that comes back after the end knows that it stood if the agents still found it, or if
+        the lease that it was injected with outlasts its duration.
+        """
+        if not fault.status.injected_at or write.is_true("Interrupted"):
+            return
+        outlasted = fault.spec.lasts.ms <= LEASE_MS
+        found = all(lease.found is not None and fault.id in lease.found for lease in nodes)
+        stood = found or outlasted or fault.id in self._mine
+        if not stood or self._leases.interrupted(fault.id):
+            await self._interrupted(write, "it may have healed before its time")
+
+    async def _interrupted(self, write: Writer, what: str) -> None:
+        message = (
+            f"the lease of {LEASE_MS / 1000:.0f} s ran out before it was renewed (the operator or an "
+            f"agent was away): {what}"
+        )
+        write.condition("Interrupted", True, "LeaseRanOut", message)
+        await write.save("Interrupted", message, warning=True)
+
+    async def note_absence(self, fault: FaultResource, write: Writer) -> None:
+        """Says when an agent does not renew, and when it does again; within the lease nothing is lost."""
+        errors = [lease.error for lease in self._leases.nodes_of(fault.id) if lease.error]
+        if errors and not write.is_false("Renewed"):
+            write.condition("Renewed", False, "AgentUnreachable", "; ".join(errors))
+            await write.save("NotRenewed", "; ".join(errors), warning=True)
+        elif not errors and write.is_false("Renewed"):
+            write.condition("Renewed", True, "Renewed", "all agents renew it again")
+            await write.save()

@@ -1,0 +1,97 @@
+"""What a fault does to each pod: when it began there, and which containers were restarted under it."""
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final
+
+from faultlab_operator.core.cache import Cache, Object
+from faultlab_operator.core.clock import parse_rfc3339
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.resource import (
+    MAX_TRACKED,
+    FaultResource,
+    FaultStatus,
+    Onset,
+    Restarts,
+    WatchedContainer,
+)
+from faultlab_operator.faults.standing import namespace_of, parsed
+
+RESTART_ADVICE: Final = "a liveness probe may have failed, see `kubectl describe pod`"
+
+
+def affected_pods(fault: FaultResource, cache: Cache) -> list[Object]:
+    """The existing pods that the fault affects, in order of name."""
+    names = sorted(FAULTS[fault.kind_name].touches(fault))
+    return [pod for name in names if (pod := cache.get("Pod", fault.target_namespace, name)) is not None]
+
+
+def record_onsets(status: FaultStatus, moments: Mapping[str, str]) -> None:
+    """Adds when the fault began on these pods. A pod keeps its first onset."""
+    known = {onset.name for onset in status.onsets}
+    new = [Onset(name=name, began_at=moment) for name, moment in sorted(moments.items()) if name not in known]
+    status.onsets = [*status.onsets, *new][:MAX_TRACKED]
+    status.began_at = min((onset.began_at for onset in status.onsets), key=parse_rfc3339, default=None)
+
+
+def record_restarts(fault: FaultResource, cache: Cache) -> bool:
+    """Counts containers that were restarted since the last call; returns whether there were any.
+
+    The containers to compare with are kept in the status, so restarts during the operator's absence count.
+    A container that a fault killed on purpose does not count.
+    """
+    status = fault.status
+    kind = FAULTS[fault.kind_name]
+    killed = kind.kills(fault) | _killed_by_others(fault, cache)
+    touched = kind.touches(fault)
+    watched = {
+        (each.pod, each.name): each
+        for each in status.containers
+        if each.pod in touched and each.id not in killed
+    }
+    found: Counter[str] = Counter()
+    for current, running in _containers(affected_pods(fault, cache)):
+        key = current.pod, current.name
+        if key in watched and watched[key].id != current.id:
+            # A replaced pod counts from zero again. After the heal, replacing it is not the fault's doing.
+            at_least = 0 if status.healed_at else 1
+            found[current.pod] += max(at_least, current.restart_count - watched.pop(key).restart_count)
+        if running and current.id not in killed:
+            watched.setdefault(key, current)
+    status.containers = [watched[key] for key in sorted(watched)][:MAX_TRACKED]
+    total = found + Counter({each.name: each.count for each in status.restarts})
+    status.restarts = [Restarts(name=name, count=total[name]) for name in sorted(total)][:MAX_TRACKED]
+    return found.total() > 0
+
+
+def describe_restarts(restarts: Collection[Restarts]) -> str:
+    """The message of the condition `Restarted`."""
+    pods = ", ".join(
+        f"{each.name} ({'once' if each.count == 1 else f'{each.count} times'})" for each in restarts
+    )
+    return f"restarted under this fault without being killed by it: {pods}; {RESTART_ADVICE}"
+
+
+def _killed_by_others(fault: FaultResource, cache: Cache) -> frozenset[str]:
+    others = (
+        parsed(obj)
+        for kind in FAULTS
+        for obj in cache.list(kind)
+        if namespace_of(obj) == fault.target_namespace and obj["metadata"].get("uid") != fault.metadata.uid
+    )
+    return frozenset(each for other in others if other for each in FAULTS[other.kind_name].kills(other))
+
+
+def _containers(pods: Iterable[Object]) -> Iterable[tuple[WatchedContainer, bool]]:
+    """Each started container, sidecars included, and whether it is running."""
+    for pod in pods:
+        status = pod.get("status") or {}
+        for each in (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())):
+            if each.get("containerID"):
+                container = WatchedContainer(
+                    pod=pod["metadata"]["name"],
+                    name=each.get("name", ""),
+                    id=each["containerID"],
+                    restart_count=each.get("restartCount", 0),
+                )
+                yield container, not {"waiting", "terminated"} & set(each.get("state") or ())
