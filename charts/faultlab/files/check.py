@@ -29,6 +29,9 @@ class NotYet(Exception):
 def get(url: str, **headers: str) -> bytes:
     authority = ACCOUNT / "ca.crt"
     context = ssl.create_default_context(cafile=str(authority)) if url.startswith("https:") else None
+    if context is not None:
+        # Python 3.13's strict checks reject the CAs of older EKS and MicroK8s clusters; kubectl accepts them.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     try:
         request = urllib.request.Request(url, headers=headers)
         with urllib.request.urlopen(request, timeout=5, context=context) as response:

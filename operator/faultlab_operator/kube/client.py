@@ -56,7 +56,10 @@ class KubeClient:
             host=self._connection.server,
             connection_pool_maxsize=MAX_CONNECTIONS,
             proxy=self._connection.proxy,
-            client_session_kwargs={"trust_env": False},  # as kopf's
+            client_session_kwargs={
+                "trust_env": False,
+                "headers": self._connection.impersonation,
+            },  # as kopf's
         )
         api = ApiClient(configuration)
         api.user_agent = FIELD_MANAGER

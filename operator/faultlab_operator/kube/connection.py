@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 import kopf
 
-from faultlab_kube.credentials import CredentialsError, authorization, encryption
+from faultlab_kube.credentials import CredentialsError, authorization, encryption, impersonation
 from faultlab_kube.kubeconfig import Chosen, Configured, KubeconfigError, service_account
 from faultlab_operator.errors import Unavailable
 
@@ -24,7 +24,8 @@ class Connection:
         self.proxy: str | None = chosen.cluster.get("proxy-url") or None
         secure = not self.server.startswith("http://")
         self.tls: ssl.SSLContext | None = encryption(chosen.cluster, chosen.user) if secure else None
-        self.authorization = authorization(chosen.user, chosen.user_now, self.tls)
+        self.authorization = authorization(chosen.user, chosen.user_now, self.tls, chosen.cluster)
+        self.impersonation = impersonation(chosen.user)
 
 
 @dataclasses.dataclass(frozen=True, eq=False, kw_only=True)
@@ -38,6 +39,7 @@ class Login(kopf.ConnectionInfo):  # type: ignore[misc]
     said: str | None
     """In the header `Authorization`."""
     context: ssl.SSLContext | None
+    impersonation: list[tuple[str, str]]
 
     __eq__ = object.__eq__
     __hash__ = object.__hash__
@@ -51,10 +53,12 @@ class Login(kopf.ConnectionInfo):  # type: ignore[misc]
             proxy_url=connection.proxy,
             said=connection.authorization(refused),
             context=connection.tls,
+            impersonation=connection.impersonation,
         )
 
-    def as_http_headers(self) -> dict[str, str]:
-        return {} if self.said is None else {"Authorization": self.said}
+    def as_http_headers(self) -> list[tuple[str, str]]:
+        """Pairs, because Impersonate-Group repeats; kopf passes them to aiohttp unchanged."""
+        return self.impersonation + ([] if self.said is None else [("Authorization", self.said)])
 
     def as_ssl_context(self) -> ssl.SSLContext:
         return self.context or ssl.create_default_context()

@@ -31,8 +31,10 @@ class ApiServer:
         """The tokens of the watches that it served."""
         self.refused = 0
         self.address = ""
+        self.impersonated: set[tuple[str, ...]] = set()
 
     async def answer(self, request: web.Request) -> web.StreamResponse:
+        self.impersonated.add(tuple(v for k, v in request.headers.items() if k.startswith("Impersonate-")))
         token = request.headers.get("Authorization", "").removeprefix("Bearer ")
         if token not in self.valid:
             self.refused += 1
@@ -88,7 +90,7 @@ async def test_watches_and_requests_go_on_with_the_newer_token(
 ) -> None:
     file = tmp_path / "token"
     file.write_text("first")
-    user = {"tokenFile": str(file)}
+    user = {"tokenFile": str(file), "as": "ann", "as-groups": ["dev", "ops"]}
     connection = Connection(Chosen("tests", "", {"server": api.address}, user, lambda: user))
     registry = kopf.OperatorRegistry()
     watch.login(connection, registry)
@@ -116,6 +118,7 @@ async def test_watches_and_requests_go_on_with_the_newer_token(
             with pytest.raises(Unavailable, match="401"):  # of which no object is to be blamed
                 await kube.list("Pod")
         assert not running.done()
+        assert api.impersonated == {("ann", "dev", "ops")}, "every request of kopf and of our client"
     finally:
         running.cancel()
         await asyncio.wait([running], timeout=5)
