@@ -221,7 +221,7 @@ class RaftMember:
         }
         counters = {
             **counters_of(self._node),
-            "ticks_forgotten": ("Ticks missed while the process stalled.", self._ticker.forgotten),
+            "ticks_forgotten": ("Ticks that stalls of the process swallowed.", self._ticker.forgotten),
             "frames_dropped": (
                 "Frames to peers that could not be sent.",
                 sum(k.dropped_frames for k in links),

@@ -2639,7 +2639,7 @@ spec:
                 format: int64
               acceptors:
                 default: 5
-                description: 'They decide: a majority of them has to be there. An odd number.'
+                description: 'They decide: a majority of them must be up. An odd number.'
                 maximum: 9
                 minimum: 1
                 type: integer
@@ -3366,8 +3366,7 @@ spec:
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
               heartbeatInterval:
                 default: 50ms
-                description: How often a leader without news sends to its followers; at most a third of
-                  electionTimeout.
+                description: How often an idle leader contacts its followers; at most a third of electionTimeout.
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:
@@ -3419,7 +3418,7 @@ spec:
                   format: int64
                 default: {}
                 description: 'By member name, 0 to 100: a leader hands over to a member of higher priority
-                  once that has caught up. Who is not named has 0.'
+                  once that has caught up. The default is 0.'
                 maxProperties: 9
                 type: object
               maxUncommitted:
@@ -3726,8 +3725,8 @@ spec:
                 maximum: 9
                 minimum: 1
                 type: integer
-                description: 'With how many members the cluster began: those that never started are told
-                  so.'
+                description: The initial number of members; a member that has never started bootstraps
+                  with it.
                 format: int64
               configuration:
                 description: The configuration of the last leader that the operator saw.
@@ -3805,7 +3804,7 @@ spec:
               learners:
                 minimum: 0
                 type: integer
-                description: Members that are still to learn the log.
+                description: Members still catching up with the log.
                 format: int64
             type: object
         x-kubernetes-validations:
