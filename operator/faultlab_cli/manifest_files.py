@@ -14,7 +14,8 @@ from faultlab_kube.schema import check_types
 Document = dict[str, Any]
 
 IDENTITY: Final = {"apiVersion": str, "kind": str, "metadata": {"name": str, "namespace": str}}
-"""The API server checks everything else."""
+SCENARIO_FIELDS: Final = {**IDENTITY, "spec": {"systems": [{**IDENTITY, "spec": {}}], "load": {"system": {}}}}
+"""The fields that we read before the API server has validated them. It checks everything else."""
 
 
 def read_manifests(path: str) -> Iterator[Document]:

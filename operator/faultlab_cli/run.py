@@ -21,7 +21,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.fields import with_fields
 from faultlab_cli.kube import STRICT, ApiError, Document, Kube, Unreachable, check_name
 from faultlab_cli.live import EventLog, LiveScreen
-from faultlab_cli.manifest_files import IDENTITY, check_fields, read_documents
+from faultlab_cli.manifest_files import SCENARIO_FIELDS, check_fields, read_documents
 from faultlab_cli.operator_pod import OperatorAway, OperatorPod
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.page import page_of
@@ -49,15 +49,9 @@ def load_scenario(path: Path) -> Document:
     metadata = scenarios[0].get("metadata")
     if not isinstance(metadata, dict) or not metadata.get("name"):
         raise CliError(f"{path}: metadata.name is missing")
-    check_scenario(scenarios[0], str(path))
+    check_fields(scenarios[0], SCENARIO_FIELDS, str(path))
+    check_name(metadata["name"])
     return scenarios[0]
-
-
-def check_scenario(scenario: Document, source: str) -> None:
-    """Checks the types of the fields that we read before the API server has validated them."""
-    spec = {"systems": [{**IDENTITY, "spec": {}}], "load": {"system": {}}}
-    check_fields(scenario, {**IDENTITY, "spec": spec}, source)
-    check_name(scenario["metadata"]["name"])
 
 
 def _kind(document: Any) -> str:

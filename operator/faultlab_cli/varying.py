@@ -1,12 +1,14 @@
 """`--set FIELD=VALUE`: a scenario with something of it written otherwise."""
 
 import copy
+import re
 from collections.abc import Sequence
 from typing import Any, Final
 
-import yaml
-
 from faultlab_cli.errors import CliError
+from faultlab_cli.manifest_files import SCENARIO_FIELDS, check_fields
+from faultlab_kube.errors import InputError
+from faultlab_kube.parsing import MAX_DEPTH, parse_value
 
 Document = dict[str, Any]
 
@@ -30,6 +32,7 @@ OF_A_SCENARIO: Final = frozenset(
 PREVENT_NOTHING: Final = frozenset({"title", "description", "expect", "cleanup", "timeout", "seed"})
 """Fields that change neither systems, load nor faults."""
 MAX_PREVENTED_BY: Final = 256
+_QUOTED_OR_NULL: Final = r""""(\\.|[^"\\])*"|'(''|[^'])*'|null|"""
 GROUP: Final = "faultlab.dev"
 EXAMPLE: Final = "write for example --set preVote=false, --set load.users=50 or --set timeline.0.at=2s"
 
@@ -47,15 +50,15 @@ def vary(scenario: Document, settings: Sequence[str]) -> Document:
         path, equals, text = setting.partition("=")
         if not equals or not all(path.split(".")):
             raise CliError(f"--set {setting!r} is no FIELD=VALUE: {EXAMPLE}")
-        try:
-            value = yaml.safe_load(text)
-        except yaml.YAMLError as error:
-            raise CliError(f"--set {setting!r}: the value is not YAML: {error}") from error
-        spec = varied.setdefault("spec", {})
         names = path.split(".")
+        if len(names) > MAX_DEPTH:
+            raise CliError(f"--set: the path is nested more than {MAX_DEPTH} levels deep")
+        value = _value(path, text)
+        spec = _child(varied, "spec")
         target = spec if names[0] in OF_A_SCENARIO else _system_under_load(spec, setting)
         before = _effective(spec)
         _put(target, names, value, text, setting)
+        check_fields(varied, SCENARIO_FIELDS, f"--set {path}")
         if names[0] not in PREVENT_NOTHING and _effective(spec) != before:
             causes.append(setting)
     if causes:
@@ -65,6 +68,26 @@ def vary(scenario: Document, settings: Sequence[str]) -> Document:
             if "anomaly" in entry and entry in original:
                 entry["preventedBy"] = ", ".join(causes)[:MAX_PREVENTED_BY]
     return varied
+
+
+def _value(path: str, text: str) -> Any:
+    """The text as YAML. Prose is taken literally unless it is quoted: `Disk: full #2` is a title."""
+    try:
+        f"{path}{text}".encode()
+        if path in ("title", "description") and not re.fullmatch(_QUOTED_OR_NULL, text):
+            return text
+        return parse_value(text, f"--set {path}")
+    except UnicodeEncodeError as error:
+        raise CliError(f"--set {path}: the argument is not valid UTF-8") from error
+    except InputError as error:
+        raise CliError(str(error)) from error
+
+
+def _child(parent: Document, name: str) -> Any:
+    """The field's value; a missing or null field becomes an empty mapping."""
+    if parent.get(name) is None:
+        parent[name] = {}
+    return parent[name]
 
 
 def _entries(spec: Document, field: str) -> list[Document]:
@@ -108,7 +131,7 @@ def _system_under_load(spec: Document, setting: str) -> Document:
         raise CliError(
             f"--set {setting!r} is for the system under load, and the scenario makes none: {EXAMPLE}"
         )
-    found: Document = systems[0].setdefault("spec", {})
+    found: Document = _child(systems[0], "spec")
     return found
 
 
@@ -116,7 +139,7 @@ def _put(place: Any, names: Sequence[str], value: Any, text: str, setting: str) 
     """Where a string stands another one comes, though YAML may take it for something else: off, 1.25."""
     *way, last = names
     for name in way:
-        place = place[_index(place, name, setting)] if isinstance(place, list) else place.setdefault(name, {})
+        place = place[_index(place, name, setting)] if isinstance(place, list) else _child(place, name)
         if not isinstance(place, dict | list):
             raise CliError(f"--set {setting!r}: {name} holds a value and no fields: {EXAMPLE}")
     where: Any = _index(place, last, setting) if isinstance(place, list) else last
@@ -125,7 +148,7 @@ def _put(place: Any, names: Sequence[str], value: Any, text: str, setting: str) 
 
 
 def _index(entries: list[Any], name: str, setting: str) -> int:
-    if not name.isdigit() or int(name) >= len(entries):
+    if not re.fullmatch(r"\d{1,9}", name) or int(name) >= len(entries):
         raise CliError(
             f"--set {setting!r}: {name!r} is no entry of a list of {len(entries)}: write a number from 0 on"
         )

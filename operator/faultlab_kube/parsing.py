@@ -169,6 +169,7 @@ def _check_expansion(text: str, source: str) -> None:
             problem = _TOO_MANY if values > MAX_VALUES else _TOO_LARGE
             problem += " once its aliases are expanded" if any(anchors) else ""
         if problem:
+            assert event.start_mark is not None
             raise InputError(f"{source}, line {event.start_mark.line + 1}: {problem}")
 
 

@@ -81,12 +81,11 @@ def run(
     from faultlab_cli.ci import Papers
     from faultlab_cli.console import PipedConsole
     from faultlab_cli.library import SCENARIOS
-    from faultlab_cli.run import check_scenario, load_scenario, namespace_for, run_scenario
+    from faultlab_cli.run import load_scenario, namespace_for, run_scenario
     from faultlab_cli.varying import vary
 
     console = PipedConsole(stderr=output is not Output.table)
     document = vary(load_scenario(SCENARIOS.file(scenario)), settings or ())
-    check_scenario(document, "--set")
     before = None
     if compare_with is not None:
         from faultlab_cli.artifacts import default_folder

@@ -9,6 +9,7 @@ from cli_cluster import Cluster
 from faultlab_cli.errors import CliError
 from faultlab_cli.kube import Resource
 from faultlab_cli.manifest_files import read_manifests
+from faultlab_cli.varying import vary
 from faultlab_kube.parsing import MAX_BYTES, MAX_DEPTH, MAX_VALUES, parse, parse_value
 
 
@@ -117,3 +118,18 @@ def test_a_name_cannot_address_another_object() -> None:
     for name in ("..", "a/log", "a\x1b"):
         with pytest.raises(CliError, match="not a valid name"):
             pods.path("lab", name)
+
+
+@pytest.mark.parametrize("title", ["[/data] is full", "Disk: full #2", "2026-12-25", '"A" or "B"', "*"])
+def test_a_title_from_the_command_line_is_text(title: str) -> None:
+    for written in (title, f"'{title}'"):
+        assert vary({"spec": None}, [f"title={written}"])["spec"]["title"] == title
+
+
+@pytest.mark.parametrize(
+    "setting",
+    ["seed=.inf", "load=&x [*x]", "load=5", "systems.².a=1", "title=\udcff", "load" + ".a" * 100 + "=1"],
+)
+def test_a_bad_setting_is_refused(setting: str) -> None:
+    with pytest.raises(CliError, match="--set"):
+        vary({"spec": {"systems": []}}, [setting])
