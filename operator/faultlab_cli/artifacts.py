@@ -39,4 +39,4 @@ def verdict_in(folder: Path) -> VerdictDocument | None:
     try:
         return msgspec.json.decode(file.read_bytes(), type=VerdictDocument)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise CliError(f"{file} is not a verdict of this version of Faultlab: {error}") from error
+        raise CliError(f"{file} is not a verdict that this version of Faultlab can read: {error}") from error

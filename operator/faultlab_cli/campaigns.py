@@ -110,15 +110,13 @@ def replay_file(
         return replay(console, simulation.system, case, folder, shrunk, output)
     except (ArithmeticError, AssertionError, LookupError, TypeError, ValueError) as error:
         cause = f"{type(error).__name__}: {error}"
-        raise CliError(
-            f"{path} has values that no run can have ({cause}): was it changed by hand?"
-        ) from error
+        raise CliError(f"{path} has invalid values ({cause}): was it changed by hand?") from error
 
 
 def check_rule(simulation: Simulation, name: str | None) -> None:
     """Raises CliError for a rule that there is not."""
     if name is not None and name not in simulation.rules:
-        raise CliError(f"there is no rule {name!r} to break; there are {', '.join(simulation.rules)}")
+        raise CliError(f"there is no rule {name!r} to break; choose from {', '.join(simulation.rules)}")
 
 
 def case_in(path: Path, simulation: Simulation) -> Case:
@@ -150,7 +148,9 @@ def _explain(console: Console, system: str, case: Case, outcome: Outcome, folder
     )
     if not outcome.hash:
         rule = f" --break-rule {case.rule}" if case.rule else ""
-        console.print(f"  It cannot be traced. See it: faultlab sim {system} --replay {case.seed}{rule}")
+        console.print(
+            f"  It cannot be traced. To reproduce it: faultlab sim {system} --replay {case.seed}{rule}"
+        )
         return
     if shrunk:
         before = len(case.plan)
@@ -158,7 +158,7 @@ def _explain(console: Console, system: str, case: Case, outcome: Outcome, folder
             case, how = shrink_case(case, outcome.violation or "")
         console.print(
             f"  shrunk from {before} faults to {len(case.plan)} and to {case.options.clients.operations}"
-            f" operations in {how.attempts} runs{'' if how.minimal else ', where the budget ended'}"
+            f" operations in {how.attempts} runs{'' if how.minimal else ', when the budget ran out'}"
         )
     _write(console, folder, case, outcome.violation)
     again = f"faultlab sim {system} --case {shlex.quote(str(folder / CASE_FILE))}"
@@ -173,7 +173,7 @@ def _write(console: Console, folder: Path, case: Case, told: str | None = None) 
         raise CliError(f"the run cannot be written to {folder}: {error.strerror}; give --out DIR") from error
     if written.violation != told:
         console.print(f"  breaks   {written.violation or 'every promise held'}", soft_wrap=True)
-    console.print(f"  words    {folder / TRACE_FILE}", soft_wrap=True)
+    console.print(f"  trace    {folder / TRACE_FILE}", soft_wrap=True)
     console.print(f"  diagram  {folder / DIAGRAM_FILE}", soft_wrap=True)
 
 
@@ -181,7 +181,7 @@ def _print_summary(console: Console, campaign: Campaign, tally: Tally, elapsed_s
     rate = tally.runs / max(elapsed_s, 1e-9) * 60
     console.print(
         f"{tally.runs} of {len(campaign.seeds)} seeds in {elapsed_s:.1f} s on {campaign.jobs} processes:"
-        f" {rate:.0f} a minute, {rate / campaign.jobs:.0f} on each;"
+        f" {rate:.0f} per minute, {rate / campaign.jobs:.0f} per process;"
         f" {tally.virtual_s / 60:.0f} minutes of virtual time, {tally.operations} operations",
         soft_wrap=True,
     )

@@ -32,7 +32,7 @@ def earlier_run(wanted: str, name: str, out: Path | None = None) -> Path:
         folder = Path(wanted)
         if not (folder / VERDICT_FILE).is_file():
             raise CliError(
-                f"{folder} holds no {VERDICT_FILE}: name the folder of a run, or write --compare {LAST}"
+                f"{folder} has no {VERDICT_FILE}: name the folder of a run, or write --compare {LAST}"
             )
         return folder
     home = RESULTS if out is None else out.parent
@@ -75,7 +75,7 @@ def compare(
     for folder in (before, after):
         verdict = verdict_in(folder)
         if verdict is None:
-            raise CliError(f"{folder} holds no {VERDICT_FILE}: it is not the folder of a run that has ended")
+            raise CliError(f"{folder} has no {VERDICT_FILE}: it is not the folder of a run that has ended")
         try:
             judged.append(comparison.Judged(load_run(folder), verdict, replay(folder).changes))
         except ScenarioError as error:
@@ -96,10 +96,10 @@ def compare(
     if changes:
         _print(console, "changed", changes[:MOST_CHANGES])
     else:
-        console.print("  Both ran with the same settings: what differs is chance.")
+        console.print("  Both ran with the same settings: any difference is due to chance.")
     if len(changes) > MOST_CHANGES:
-        console.print(f"  and {len(changes) - MOST_CHANGES} more settings, which the page has")
-    _print(console, "what came of it", numbers)
+        console.print(f"  and {len(changes) - MOST_CHANGES} more settings, listed on the page")
+    _print(console, "result", numbers)
     console.print(f"\n  compared with {before}", soft_wrap=True)
     console.print(Text.assemble("  both on one axis  ", (str(page), "bold")), soft_wrap=True)
     if browser_at_hand() if open_page is None else open_page:

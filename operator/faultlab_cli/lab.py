@@ -101,7 +101,7 @@ def _start_and_hold(stack: ExitStack) -> world.WorldInfo:
             continue
         except world.WorldError as error:
             raise CliError(str(error)) from error
-    raise CliError(f"the world in {home()} ends again and again; see {home() / 'world.log'}")
+    raise CliError(f"the world in {home()} keeps exiting; see {home() / 'world.log'}")
 
 
 def running() -> world.WorldInfo | None:

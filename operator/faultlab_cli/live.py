@@ -176,7 +176,7 @@ def _load(load: LoadStatus | None, throughput: list[float]) -> RenderableType:
 
 def _cuts(edges: tuple[CutEdge, ...]) -> RenderableType:
     if not edges:
-        return Text("network whole", style="dim")
+        return Text("network intact", style="dim")
     cut = {(edge.source, edge.target) for edge in edges}
     both = sorted({(min(e), max(e)) for e in cut if (e[1], e[0]) in cut})
     one_way = sorted(e for e in cut if (e[1], e[0]) not in cut)

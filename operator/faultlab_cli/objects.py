@@ -40,7 +40,7 @@ def get(
         raise CliError(f"unknown output {output!r}; use one of {', '.join(OUTPUTS)}")
     found = pointed(kube, words)
     if selector and any(name for _, name in found):
-        raise CliError("--selector picks among all of a kind: leave the name out, or the selector")
+        raise CliError("--selector cannot be combined with a name: use one or the other")
     if output in ("table", "wide"):
         show = tables.watch if watch else tables.show
         show(kube, console, found, namespace=namespace, selector=selector, wide=output == "wide")

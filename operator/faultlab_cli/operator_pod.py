@@ -207,7 +207,7 @@ class OperatorPod:
             hopeless = bool(standing) and all(_waiting(pod)[0] in HOPELESS for pod in standing)
             text = f"no operator is ready in namespace {self.lab_namespace}: {states}"
             advice = (
-                f"; `{self._kube.kubectl} describe pods -n {self.lab_namespace} -l {SELECTOR}` tells more"
+                f"; `{self._kube.kubectl} describe pods -n {self.lab_namespace} -l {SELECTOR}` shows details"
             )
             return _Look(None, text, advice, hopeless)
         return self._look_for_absence()
@@ -226,7 +226,7 @@ class OperatorPod:
                 for condition in deployment.get("status", {}).get("conditions", [])
                 if condition["type"] == "ReplicaFailure" and condition["status"] == "True"
             ]
-            return _Look(None, f"{where}: {'; '.join(causes) or 'its Deployment has made no pod yet'}")
+            return _Look(None, f"{where}: {'; '.join(causes) or 'its Deployment has not created a pod yet'}")
         elsewhere = _or_none(lambda: self._pods("/api/v1/pods")) or []
         if elsewhere:
             namespaces = ", ".join(sorted({pod["metadata"]["namespace"] for pod in elsewhere}))

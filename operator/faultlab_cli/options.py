@@ -26,12 +26,12 @@ class RunWorld(StrEnum):
 
 def output_option(document: str) -> Any:
     """`--output`, with what it prints as json or yaml."""
-    return typer.Option("--output", "-o", help=f"json and yaml are for programs: {document}.")
+    return typer.Option("--output", "-o", help=f"json or yaml prints {document}.")
 
 
 Namespace = Annotated[
     str | None,
-    typer.Option("--namespace", "-n", help="The namespace (default: the context's, else faultlab)."),
+    typer.Option("--namespace", "-n", help="The namespace (default: the context's, or faultlab)."),
 ]
 WorldOption = Annotated[
     World | None,
@@ -61,20 +61,18 @@ Kubeconfig = Annotated[
 ]
 LabNamespace = Annotated[
     str,
-    typer.Option("--lab-namespace", envvar="FAULTLAB_SYSTEM_NAMESPACE", help="Where the operator runs."),
+    typer.Option("--lab-namespace", envvar="FAULTLAB_SYSTEM_NAMESPACE", help="The operator's namespace."),
 ]
 Junit = Annotated[
     Path | None,
-    typer.Option(
-        "--junit", metavar="FILE", help="Also write JUnit XML: a test case for each thing that was expected."
-    ),
+    typer.Option("--junit", metavar="FILE", help="Also write JUnit XML: one test case per expectation."),
 ]
 Summary = Annotated[
     Path | None,
     typer.Option(
         "--summary",
         metavar="FILE",
-        help="Also write a short summary in Markdown; to $GITHUB_STEP_SUMMARY it is added.",
+        help="Also write a short Markdown summary ($GITHUB_STEP_SUMMARY is appended to).",
     ),
 ]
 Out = Annotated[Path | None, typer.Option("--out", help="Where the files go (default: results/NAME-TIME).")]

@@ -36,5 +36,5 @@ def named(kube: Kube, words: Sequence[str]) -> list[tuple[Resource, str]]:
 def _pair(kube: Kube, word: str) -> Pointed:
     kind, slash, name = word.partition("/")
     if not kind or not slash or not name or "/" in name or "," in kind:
-        raise CliError(f"{word!r} is not KIND/NAME; write all of them so, or one KIND and then the names")
+        raise CliError(f"{word!r} is not KIND/NAME; use that form throughout, or one KIND followed by names")
     return Pointed(kube.resource(kind), name)

@@ -46,7 +46,7 @@ def _ensure_namespace(kube: Kube, namespace: str) -> None:
         raise CliError(f"namespace {namespace} is being deleted: wait, or use another with -n")
     if metadata.get("labels", {}).get(CHAOS) != "enabled":
         raise CliError(
-            f"namespace {namespace} is not open to faults: it lacks the label {CHAOS}=enabled; "
+            f"namespace {namespace} does not allow faults: it lacks the label {CHAOS}=enabled; "
             f"`{kube.kubectl} label namespace {namespace} {CHAOS}=enabled`, or use another with -n"
         )
 

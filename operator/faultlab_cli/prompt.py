@@ -66,7 +66,7 @@ class Store:
     def open(self) -> None:
         """Connects to a member that is there; raises CliError where there is none."""
         self.close()
-        problem = f"no member of {self._name} runs"
+        problem = f"no member of {self._name} is running"
         for pod in self._pods():
             try:
                 self._connect(pod)
@@ -120,7 +120,7 @@ class Store:
                     raise NoAnswer(self._failure or "the connection was closed")
                 self._reader.feed(received)
         except TimeoutError as error:
-            raise NoAnswer(f"nothing for {ANSWER_TIMEOUT_S:.0f} s") from error
+            raise NoAnswer(f"no reply for {ANSWER_TIMEOUT_S:.0f} s") from error
         except OSError as error:
             raise NoAnswer(self._failure or str(error)) from error
         return reply
@@ -133,13 +133,13 @@ class Store:
             where = f"in namespace {self._namespace}"
             raise CliError(
                 f"there is no store {self._name} {where} that the lab runs; `faultlab get faultlab -A` "
-                "shows all. An ExistingSystem has a client of its own, as redis-cli"
+                "shows all. For an ExistingSystem, use its own client, such as redis-cli"
             )
         if self._member is None:
             return names
         if self._member not in names:
             there = ", ".join(names) or "none"
-            raise CliError(f"{self._member} is no member of {self._name} that runs; there are {there}")
+            raise CliError(f"{self._member} is not a running member of {self._name}; running: {there}")
         return [self._member]
 
 

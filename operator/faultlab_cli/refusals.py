@@ -8,7 +8,7 @@ import httpx
 from faultlab_cli.fields import with_fields
 
 INSTALL = (
-    "`make kind-up` makes a cluster with the lab in it, or install the lab into this one: "
+    "`make kind-up` creates a cluster with the lab in it, or install the lab into this one: "
     "`helm install faultlab charts/faultlab -n faultlab-system --create-namespace`"
 )
 FORBIDDEN = re.compile(
@@ -27,8 +27,8 @@ def unreachable(url: str, origin: str, error: httpx.TransportError) -> str:
         )
     if "CERTIFICATE_VERIFY_FAILED" in cause:
         return (
-            f"the API server at {url} shows a certificate that {origin} does not trust: the cluster was made "
-            f"anew, or this is another one; {_renewal(origin)}"
+            f"the API server at {url} has a certificate that {origin} does not trust: the cluster was "
+            f"recreated, or this is a different one; {_renewal(origin)}"
         )
     return f"the API server at {url} ({origin}) does not answer: {cause}; is that cluster running?"
 
@@ -38,7 +38,7 @@ def _renewal(origin: str) -> str:
     kind = re.fullmatch(r"context kind-(\S+)", origin)
     if kind:
         return f"`kind export kubeconfig --name {kind[1]}` writes new credentials"
-    return "renew its credentials as you came by them, or name another context with --context"
+    return "get new credentials for it, or choose another context with --context"
 
 
 def refused(http_status: int, status: dict[str, Any], origin: str) -> str:
@@ -46,7 +46,7 @@ def refused(http_status: int, status: dict[str, Any], origin: str) -> str:
     message = str(status.get("message") or f"the API server answered {http_status}")
     if http_status == 401:
         return (
-            f"the API server refuses the credentials of {origin} ({message}): they are wrong or ran out; "
+            f"the API server refuses the credentials of {origin} ({message}): they are wrong or expired; "
             f"{_renewal(origin)}"
         )
     if http_status == 403 and (match := FORBIDDEN.search(message)):

@@ -40,8 +40,8 @@ def list_runs(
         show(RunList(tuple(runs)), output)
         return
     if not runs:
-        where = f" of namespace {namespace}" if namespace else ""
-        console.print(f"The lab keeps no run{where}.")
+        where = f" in namespace {namespace}" if namespace else ""
+        console.print(f"The lab has no stored runs{where}.")
         return
     header = ["NAMESPACE", "NAME", "RUN", "PHASE", "VERDICT", "STARTED", "FAILOVER", "SIZE"]
     print_columns(console, header, [_row(run) for run in runs])
@@ -128,10 +128,10 @@ def _earlier(operator: OperatorPod, runs: Sequence[RunSummary], run: RunSummary,
     else:
         found = [each for each in judged if each.uid.startswith(wanted)]
     if len(found) != 1:
-        known = ", ".join(each.uid for each in judged) or "no other with a verdict"
+        known = ", ".join(each.uid for each in judged) or "none"
         raise CliError(
-            f"--compare {wanted} is of no single run of {run.namespace}/{run.name} beside {run.uid}; there "
-            f"is {known}. The folder of any run will do as well"
+            f"--compare {wanted} does not match exactly one other run of {run.namespace}/{run.name}; "
+            f"runs with a verdict: {known}. You can also give a run's folder"
         )
     folder = _folder(found[0])
     artifacts.fetch(operator, f"/v1/runs/{found[0].uid}", found[0].files, folder)
@@ -159,7 +159,7 @@ def _runs(operator: OperatorPod, **chosen: str | None) -> Sequence[RunSummary]:
         return msgspec.json.decode(answer.content, type=RunList).runs
     except msgspec.DecodeError as error:
         raise CliError(
-            f"the operator's list of runs is not understood ({error}): is it of another version of Faultlab?"
+            f"cannot read the operator's list of runs ({error}): is it running another version of Faultlab?"
         ) from error
 
 
@@ -169,14 +169,14 @@ def _choose(
     """`options` are those of commands that mean the same cluster."""
     if not runs:
         raise CliError(
-            f"the lab keeps no run of {namespace}/{name}; `faultlab report{options}` lists those it has "
+            f"the lab has no stored run of {namespace}/{name}; `faultlab report{options}` lists those it has "
             "(the oldest are removed)"
         )
     if uid:
         found = [run for run in runs if run.uid.startswith(uid)]
         if len(found) != 1:
             known = ", ".join(run.uid for run in runs)
-            what = "is of several runs" if found else "is of no run"
+            what = "matches several runs" if found else "matches no run"
             raise CliError(f"--run {uid} {what} of {namespace}/{name}; there are {known}")
         chosen = found[0]
         if chosen.ended_at is None:

@@ -45,7 +45,7 @@ def load_scenario(path: Path) -> Document:
     scenarios = [d for d in documents if isinstance(d, dict) and d.get("kind") == "Scenario"]
     if len(scenarios) != 1 or len(documents) != 1:
         kinds = ", ".join(_kind(document) for document in documents)
-        raise CliError(f"{path} must hold one Scenario and nothing else; it holds {kinds or 'nothing'}")
+        raise CliError(f"{path} must contain exactly one Scenario; it contains {kinds or 'nothing'}")
     metadata = scenarios[0].get("metadata")
     if not isinstance(metadata, dict) or not metadata.get("name"):
         raise CliError(f"{path}: metadata.name is missing")
@@ -67,7 +67,7 @@ def namespace_for(scenario: Document, given: str | None, default: str) -> str:
     if given and own and given != own:
         raise CliError(
             f"the scenario is for namespace {own} by its own metadata.namespace, not for {given}: "
-            "leave -n out, or metadata.namespace"
+            "remove either -n or metadata.namespace"
         )
     return check_name(str(given or own or default))
 
@@ -179,7 +179,7 @@ class RunningScenario:
             return msgspec.json.decode(answer.content, type=LiveView)
         except msgspec.DecodeError as error:
             raise CliError(
-                f"the operator's answer is not understood ({error}): is it of another version of Faultlab?"
+                f"cannot read the operator's answer ({error}): is it running another version of Faultlab?"
             ) from error
 
     def _check_still_there(self) -> None:
@@ -228,7 +228,7 @@ class RunningScenario:
             self._tell("Interrupted before the scenario was created.")
             return
         where = f"{self._namespace}/{self.name}"
-        self._tell(f"Interrupted: deleting scenario {where}; its faults are healed, its systems go with it.")
+        self._tell(f"Interrupted: deleting scenario {where}; this heals its faults and removes its systems.")
         try:
             self._kube.delete(self._path, wait_s=3)
         except CliError as error:
@@ -254,7 +254,7 @@ class RunningScenario:
         while any(_is_owned(self._kube.find(path), uid) for path in paths) or self._pods_of(systems):
             if time.monotonic() > deadline:
                 raise CliError(
-                    f"the last run's systems ({', '.join(sorted(names))}) are not gone from namespace "
+                    f"the last run's systems ({', '.join(sorted(names))}) were not removed from namespace "
                     f"{self._namespace} within {CHILDREN_TIMEOUT_S:.0f} s: look at its pods, or use another"
                 )
             if not told:
@@ -300,7 +300,7 @@ class _Silence:
 
     def ends(self) -> None:
         if self._told:
-            self._tell("The operator answers again.")
+            self._tell("The operator is responding again.")
         self._told = ""
         self._heard = time.monotonic()
 

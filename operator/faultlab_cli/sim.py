@@ -29,7 +29,7 @@ MOST_JOBS = 61 if sys.platform == "win32" else 256
 """Processes: Python on Windows waits for no more at once."""
 
 app = typer.Typer(
-    help="Simulate a system: virtual time, thousands of disasters a minute.",
+    help="Simulate a system in virtual time, under random faults.",
     no_args_is_help=True,
     **PLAIN,
 )
@@ -37,41 +37,43 @@ app = typer.Typer(
 
 @app.callback()
 def _systems() -> None:
-    """Simulate a system: virtual time, thousands of disasters a minute."""
+    """Simulate a system in virtual time, under random faults."""
 
 
 def simulate(
     context: typer.Context,
-    seeds: Annotated[int, typer.Option("--seeds", "-n", min=1, help="How many seeds.")] = 200,
-    first_seed: Annotated[int, typer.Option("--first-seed", min=0, help="The first of them.")] = 1,
+    seeds: Annotated[int, typer.Option("--seeds", "-n", min=1, help="How many seeds to run.")] = 200,
+    first_seed: Annotated[int, typer.Option("--first-seed", min=0, help="The first seed.")] = 1,
     jobs: Annotated[
-        int, typer.Option("--jobs", "-j", min=0, max=256, help="Processes; 0: one for each core.")
+        int, typer.Option("--jobs", "-j", min=0, max=256, help="Worker processes; 0 means one per core.")
     ] = 0,
     rule: Annotated[
-        str | None, typer.Option("--break-rule", help="Switch one guard off, to see which promise breaks.")
+        str | None, typer.Option("--break-rule", help="Disable one safety rule to see which promise breaks.")
     ] = None,
     replay: Annotated[
-        int | None, typer.Option("--replay", min=0, help="Run this one seed, and write down what happens.")
+        int | None, typer.Option("--replay", min=0, help="Run only this seed and write its trace.")
     ] = None,
     case: Annotated[
-        Path | None, typer.Option("--case", help="Run a case.json again, as a shrunk run leaves it.")
+        Path | None, typer.Option("--case", help="Replay the case.json of an earlier run.")
     ] = None,
     shrunk: Annotated[
         bool, typer.Option("--shrink/--no-shrink", help="Make a failing run smaller before it is written.")
     ] = True,
     go_on: Annotated[
-        bool, typer.Option("--keep-going", help="Run all seeds, also after one that failed.")
+        bool, typer.Option("--keep-going", help="Run all seeds, even after one has failed.")
     ] = False,
     all_marks: Annotated[
-        bool, typer.Option("--all-marks", help="Fail also where a situation was never reached.")
+        bool, typer.Option("--all-marks", help="Also fail if a situation was never reached.")
     ] = False,
     out: Annotated[
         Path | None, typer.Option("--out", help="Where files go (default: results/sim-TIME).")
     ] = None,
-    json_file: Annotated[Path | None, typer.Option("--json", help="Write the numbers there.")] = None,
+    json_file: Annotated[
+        Path | None, typer.Option("--json", help="Write the statistics to this file.")
+    ] = None,
     output: Annotated[
         Output,
-        output_option("the numbers, as --json writes them; of one run its seed, violation, hash and folder"),
+        output_option("the statistics or, for a single run, its seed, violation, hash and folder"),
     ] = Output.table,
 ) -> None:
     """Runs the system that the command is named after."""
@@ -80,7 +82,7 @@ def simulate(
     if replay is not None:
         _refuse(context, _OF_CAMPAIGNS, "--replay runs one seed")
     if case is not None:
-        _refuse(context, _OF_CAMPAIGNS | {"rule": "--break-rule"}, "--case runs one file, by what is in it")
+        _refuse(context, _OF_CAMPAIGNS | {"rule": "--break-rule"}, "--case takes its settings from the file")
     from faultlab.sim.simulation import simulation_of
     from faultlab_cli import campaigns
     from faultlab_cli.console import PipedConsole
@@ -114,12 +116,12 @@ def simulate(
 
 for _system, _what in {
     "raft": "Raft clusters",
-    "shards": "stores in shards",
+    "shards": "sharded stores",
     **{name: f"{name.title()} groups" for name in HOSTED},
 }.items():
     app.command(
         _system,
-        help=f"Simulate {_what}, each seed a life full of faults. Exit code 0: all promises held; 1: not.",
+        help=f"Simulate {_what} under random faults. Exits with 0 if every promise held, otherwise 1.",
     )(simulate)
 
 

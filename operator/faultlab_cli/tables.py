@@ -35,7 +35,7 @@ class Columns:
         if self._shown is None:
             columns = table.get("columnDefinitions")
             if columns is None:
-                raise CliError("the server answers without a Table; use -o yaml")
+                raise CliError("the server did not return a Table; use -o yaml")
             self._shown = [i for i, column in enumerate(columns) if self._wide or not column.get("priority")]
             names = [columns[index]["name"].upper() for index in self._shown]
             lines.append(["NAMESPACE", *names] if self._namespaces else names)
@@ -93,7 +93,7 @@ def watch(
 ) -> None:
     """The table of one kind, and then a row for each change, until it is interrupted."""
     if len(found) != 1:
-        raise CliError("-w watches one kind, or one object: name no more")
+        raise CliError("-w watches only one kind or one object")
     resource, name = found[0]
     columns = Columns(console, wide=wide, namespaces=namespace is None and resource.namespaced)
     table = _table(kube, found[0], namespace, selector)

@@ -49,7 +49,7 @@ def vary(scenario: Document, settings: Sequence[str]) -> Document:
     for setting in settings:
         path, equals, text = setting.partition("=")
         if not equals or not all(path.split(".")):
-            raise CliError(f"--set {setting!r} is no FIELD=VALUE: {EXAMPLE}")
+            raise CliError(f"--set {setting!r} is not FIELD=VALUE: {EXAMPLE}")
         names = path.split(".")
         if len(names) > MAX_DEPTH:
             raise CliError(f"--set: the path is nested more than {MAX_DEPTH} levels deep")
@@ -129,7 +129,7 @@ def _system_under_load(spec: Document, setting: str) -> Document:
         )
     if not systems:
         raise CliError(
-            f"--set {setting!r} is for the system under load, and the scenario makes none: {EXAMPLE}"
+            f"--set {setting!r} is for the system under load, and the scenario creates none: {EXAMPLE}"
         )
     found: Document = _child(systems[0], "spec")
     return found
@@ -141,7 +141,7 @@ def _put(place: Any, names: Sequence[str], value: Any, text: str, setting: str) 
     for name in way:
         place = place[_index(place, name, setting)] if isinstance(place, list) else _child(place, name)
         if not isinstance(place, dict | list):
-            raise CliError(f"--set {setting!r}: {name} holds a value and no fields: {EXAMPLE}")
+            raise CliError(f"--set {setting!r}: {name} is a value and has no fields: {EXAMPLE}")
     where: Any = _index(place, last, setting) if isinstance(place, list) else last
     stood = place[where] if isinstance(place, list) else place.get(where)
     place[where] = text if isinstance(stood, str) and isinstance(value, bool | int | float) else value
@@ -150,6 +150,6 @@ def _put(place: Any, names: Sequence[str], value: Any, text: str, setting: str) 
 def _index(entries: list[Any], name: str, setting: str) -> int:
     if not re.fullmatch(r"\d{1,9}", name) or int(name) >= len(entries):
         raise CliError(
-            f"--set {setting!r}: {name!r} is no entry of a list of {len(entries)}: write a number from 0 on"
+            f"--set {setting!r}: {name!r} is not an index into a list of {len(entries)}: indexes start at 0"
         )
     return int(name)

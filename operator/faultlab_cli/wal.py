@@ -19,7 +19,7 @@ EXIT_NOTHING_THERE = 66
 """EX_NOINPUT of sysexits.h: no verdict, for there is no log."""
 
 app = typer.Typer(
-    help="Look at a Raft member's log on disk. Changes nothing, and may be done while the member runs.",
+    help="Inspect a Raft member's log on disk. Read-only, so it is safe while the member is running.",
     no_args_is_help=True,
     **PLAIN,
 )
@@ -27,7 +27,7 @@ app = typer.Typer(
 Directory = Annotated[
     Path, typer.Argument(help="A member's data directory, or the directory of one id in it.")
 ]
-AsJson = Annotated[bool, typer.Option("--json", help="As --output json.")]
+AsJson = Annotated[bool, typer.Option("--json", help="Same as --output json.")]
 OutputOfWal = Annotated[Output, output_option("a list with one object for each id")]
 
 
@@ -55,8 +55,8 @@ def inspect(
 
 @app.command()
 def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = Output.table) -> None:
-    """Say what a start would do: exit code 0 ok, 1 torn tail (it is cut off), 65 damaged (it is refused),
-    66 no log there."""
+    """Check whether a member can start from this log. Exit codes: 0 ok, 1 torn tail (cut off at start),
+    65 damaged (the member refuses to start), 66 no log found."""
     reports = _look(directory, 0)
     if as_json or output is not Output.table:
         show(_named(reports), Output.json if as_json else output)
@@ -81,8 +81,8 @@ def _look(directory: Path, groups: int) -> "list[WalReport]":
         raise CliError(str(error), EXIT_NOTHING_THERE) from error
     except OSError as error:
         raise CliError(
-            f"cannot read {error.filename or directory}: {error.strerror}; look as the user that the member"
-            " runs as",
+            f"cannot read {error.filename or directory}: {error.strerror}; run this as the same user"
+            " as the member",
             EXIT_NOTHING_THERE,
         ) from error
 

@@ -44,7 +44,7 @@ def print_page(console: Console, report: WalReport) -> None:
         for group in report.last_groups:
             holds = [_state(group.hard_state)] if group.hard_state is not None else []
             if group.reset_to is not None:
-                holds.append(f"begins anew behind snapshot {group.reset_to}")
+                holds.append(f"restarts after snapshot {group.reset_to}")
             groups.add_row(
                 *map(str, (group.number, group.segment, group.offset, group.bytes)),
                 _range(group.entries),
@@ -62,7 +62,7 @@ def _facts(report: WalReport) -> list[tuple[str, str]]:
         facts += [
             ("hard state", _state(report.hard_state)),
             ("snapshot", f"up to entry {report.snapshot_index}" if report.snapshot_index else "none"),
-            ("entries", f"{_range(report.entries)} behind it" if report.entries else "none behind it"),
+            ("entries", f"{_range(report.entries)} after it" if report.entries else "none after it"),
         ]
     if report.configuration is not None:
         facts.append(("configuration", report.configuration.describe()))

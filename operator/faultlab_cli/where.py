@@ -32,7 +32,7 @@ def is_simulation(
     """Whether no cluster is meant at all; raises CliError for options that contradict it, or need it."""
     if world is not RunWorld.simulation:
         if seed is not None:
-            raise CliError("--seed is of a simulation: add --world simulation, or write spec.seed")
+            raise CliError("--seed applies only to a simulation: add --world simulation, or set spec.seed")
         return False
     options = [f"--{name}" for name, given in (("kubeconfig", kubeconfig), ("context", context)) if given]
     if options:
@@ -78,7 +78,7 @@ def existing(world: World | None, kubeconfig: Path | None, context: str | None) 
     if info is None:
         raise CliError(
             "the embedded world is not running; `faultlab up` starts it, "
-            "--world kubernetes means the cluster of your current kube context",
+            "--world kubernetes uses the cluster of your current kube context",
             code=1,
         )
     return _embedded(info.kubeconfig)

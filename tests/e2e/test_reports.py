@@ -50,5 +50,5 @@ def _report(lab: Lab, namespace: str, out: Path, *more: str) -> dict[str, object
 def test_a_run_that_never_was_is_a_sentence(world_lab: Lab, tmp_path: Path) -> None:
     ended = world_lab.faultlab("report", "never", "--out", str(tmp_path / "out"), "--no-open")
     assert ended.returncode == 2
-    assert "keeps no run of faultlab/never" in ended.stderr
+    assert "has no stored run of faultlab/never" in ended.stderr
     assert not (tmp_path / "out").exists()

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from faultlab_embedded.world import WorldInfo
 
 OutputOfWorld = Annotated[
-    Output, output_option("running, and of a world that runs page, api, kubeconfig, pid, startedAt")
+    Output, output_option("`running` and, if it is true, page, api, kubeconfig, pid and startedAt")
 ]
 
 
@@ -44,7 +44,7 @@ def down(
 
 
 def status(output: OutputOfWorld = Output.table) -> None:
-    """Say whether the embedded world runs, and where. Exit code 1 where it does not."""
+    """Show whether the embedded world is running, and its addresses. Exits with 1 if it is not running."""
     from faultlab_cli.lab import running
 
     info = running()

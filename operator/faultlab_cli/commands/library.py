@@ -18,7 +18,7 @@ def _commands(shelf: Shelf, about: str, use: str, names: Callable[[str], list[st
     @app.callback()
     def listed(
         context: typer.Context,
-        output: Annotated[Output, output_option("a list, each with name and about")] = Output.table,
+        output: Annotated[Output, output_option("a list of objects with `name` and `about`")] = Output.table,
     ) -> None:
         if context.invoked_subcommand is not None:
             return
@@ -34,10 +34,10 @@ def _commands(shelf: Shelf, about: str, use: str, names: Callable[[str], list[st
     @app.command()
     def show(
         name: Annotated[
-            str, typer.Argument(help=f"One that `faultlab {shelf.plural}` lists.", autocompletion=names)
+            str, typer.Argument(help=f"A name that `faultlab {shelf.plural}` lists.", autocompletion=names)
         ],
     ) -> None:
-        """Print one, to start from."""
+        """Print a manifest, as a starting point for your own."""
         typer.echo(shelf.text(name), nl=False)
 
     return app
@@ -46,12 +46,12 @@ def _commands(shelf: Shelf, about: str, use: str, names: Callable[[str], list[st
 scenarios = _commands(
     SCENARIOS,
     "List the scenarios that come with the lab; `show NAME` prints one to start from.",
-    "`faultlab run NAME` runs one; `faultlab scenarios show NAME > mine.yaml` is a start for your own.",
+    "`faultlab run NAME` runs one; `faultlab scenarios show NAME > mine.yaml` gives you a copy to edit.",
     completing.scenarios,
 )
 faults = _commands(
     FAULTS,
     "List the faults that come with the lab; `show NAME` prints one to start from.",
-    "`faultlab faults show NAME | faultlab apply -f -` causes one.",
+    "`faultlab faults show NAME | faultlab apply -f -` injects one.",
     completing.faults,
 )

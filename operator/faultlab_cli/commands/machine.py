@@ -10,17 +10,19 @@ from faultlab_cli.options import output_option
 
 
 def doctor(
-    as_json: Annotated[bool, typer.Option("--json", help="As --output json.")] = False,
-    output: Annotated[Output, output_option("embeddedWorld, and the checks with what to do")] = Output.table,
+    as_json: Annotated[bool, typer.Option("--json", help="Same as --output json.")] = False,
+    output: Annotated[
+        Output, output_option("`embeddedWorld` and the checks, each with its remedy")
+    ] = Output.table,
 ) -> None:
-    """Say what this machine can do, what each thing is for, and how to enable what is missing."""
+    """Check what this machine supports, and show how to enable anything that is missing."""
     from faultlab_cli.console import PipedConsole
     from faultlab_cli.doctor import run_doctor
 
     raise typer.Exit(run_doctor(PipedConsole(markup=True), as_json, output))
 
 
-def version(output: Annotated[Output, output_option("version")] = Output.table) -> None:
+def version(output: Annotated[Output, output_option("an object with `version`")] = Output.table) -> None:
     """Print the version."""
     if output is not Output.table:
         show({"version": __version__}, output)

@@ -20,16 +20,18 @@ def get(
     ],
     name: Annotated[
         list[str] | None,
-        typer.Argument(help="Only these objects of it.", autocompletion=completing.objects),
+        typer.Argument(help="Only the objects with these names.", autocompletion=completing.objects),
     ] = None,
     namespace: Namespace = None,
-    all_namespaces: Annotated[bool, typer.Option("--all-namespaces", "-A")] = False,
+    all_namespaces: Annotated[
+        bool, typer.Option("--all-namespaces", "-A", help="List objects in all namespaces.")
+    ] = False,
     selector: Annotated[
         str | None, typer.Option("--selector", "-l", help="Only objects with these labels: app=x,tier!=y.")
     ] = None,
     output: Annotated[str, typer.Option("--output", "-o", help="table, wide, yaml, json or name.")] = "table",
     watch: Annotated[
-        bool, typer.Option("--watch", "-w", help="Go on with a line for each change, until Ctrl-C.")
+        bool, typer.Option("--watch", "-w", help="Keep printing a line for each change, until Ctrl-C.")
     ] = False,
     world: WorldOption = None,
     context: Context = None,
@@ -53,7 +55,7 @@ def apply(
         typer.Option("--filename", "-f", help="A file, a folder, or - for standard input; may be repeated."),
     ],
     namespace: Namespace = None,
-    output: Annotated[Output, output_option("a List of the objects as they are then")] = Output.table,
+    output: Annotated[Output, output_option("a List of the applied objects")] = Output.table,
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
@@ -80,14 +82,14 @@ def delete(
         ),
     ] = None,
     name: Annotated[
-        list[str] | None, typer.Argument(help="Which ones.", autocompletion=completing.objects)
+        list[str] | None, typer.Argument(help="The objects' names.", autocompletion=completing.objects)
     ] = None,
     filename: Annotated[
         list[str] | None,
-        typer.Option("--filename", "-f", help="Instead: all that a file, a folder or - describes."),
+        typer.Option("--filename", "-f", help="Delete the objects in this file, folder or - (stdin)."),
     ] = None,
     namespace: Namespace = None,
-    wait: Annotated[float, typer.Option("--wait", help="Seconds to wait until it is gone.")] = 30.0,
+    wait: Annotated[float, typer.Option("--wait", help="Seconds to wait for the deletion.")] = 30.0,
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
@@ -96,7 +98,7 @@ def delete(
     from faultlab_cli.where import existing
 
     if bool(kind) == bool(filename):
-        raise CliError("write what to delete: KIND NAME, KIND/NAME, or -f FILE")
+        raise CliError("specify what to delete: KIND NAME, KIND/NAME, or -f FILE")
 
     kube = existing(world, kubeconfig, context)
     from faultlab_cli import objects
@@ -118,10 +120,12 @@ def describe(
         ),
     ],
     name: Annotated[
-        list[str] | None, typer.Argument(help="Which ones.", autocompletion=completing.objects)
+        list[str] | None, typer.Argument(help="The objects' names.", autocompletion=completing.objects)
     ] = None,
     namespace: Namespace = None,
-    output: Annotated[Output, output_option("a List of the objects, each before its Events")] = Output.table,
+    output: Annotated[
+        Output, output_option("a List of the objects, each followed by its Events")
+    ] = Output.table,
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
@@ -138,13 +142,17 @@ def describe(
 
 
 def logs(
-    pod: Annotated[str, typer.Argument(autocompletion=completing.pods)],
+    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completing.pods)],
     namespace: Namespace = None,
-    container: Annotated[str | None, typer.Option("--container", "-c")] = None,
-    follow: Annotated[bool, typer.Option("--follow", "-f")] = False,
-    tail: Annotated[int | None, typer.Option("--tail", help="Only the last lines.")] = None,
+    container: Annotated[
+        str | None, typer.Option("--container", "-c", help="The container, if the pod has several.")
+    ] = None,
+    follow: Annotated[
+        bool, typer.Option("--follow", "-f", help="Keep printing new lines, until Ctrl-C.")
+    ] = False,
+    tail: Annotated[int | None, typer.Option("--tail", help="Print only the last N lines.")] = None,
     previous: Annotated[
-        bool, typer.Option("--previous", "-p", help="Of the run before the last restart.")
+        bool, typer.Option("--previous", "-p", help="Print the log from before the last restart.")
     ] = False,
     world: WorldOption = None,
     context: Context = None,

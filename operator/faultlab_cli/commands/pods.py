@@ -14,10 +14,10 @@ from faultlab_cli.options import Context, Kubeconfig, Namespace, WorldOption
 def connect(
     name: Annotated[str, typer.Argument(help="A store: demo, or raft/demo.")],
     command: Annotated[
-        list[str] | None, typer.Argument(help="One command for it; without one: a prompt.")
+        list[str] | None, typer.Argument(help="A command to run (default: open a prompt).")
     ] = None,
     member: Annotated[
-        str | None, typer.Option("--member", help="Talk to this member (default: any that is there).")
+        str | None, typer.Option("--member", help="Talk to this member (default: any running member).")
     ] = None,
     namespace: Namespace = None,
     world: WorldOption = None,
@@ -39,10 +39,12 @@ def connect(
 
 
 def execute(
-    pod: Annotated[str, typer.Argument(autocompletion=completing.pods)],
-    command: Annotated[list[str], typer.Argument(help="The program and its arguments, behind --.")],
+    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completing.pods)],
+    command: Annotated[list[str], typer.Argument(help="The program and its arguments, after --.")],
     namespace: Namespace = None,
-    container: Annotated[str | None, typer.Option("--container", "-c")] = None,
+    container: Annotated[
+        str | None, typer.Option("--container", "-c", help="The container, if the pod has several.")
+    ] = None,
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
@@ -65,14 +67,14 @@ def execute(
 
 
 def port_forward(
-    pod: Annotated[str, typer.Argument(autocompletion=completing.pods)],
+    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completing.pods)],
     port: Annotated[str, typer.Argument(help="The pod's port, or LOCAL:PORT.")],
     namespace: Namespace = None,
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
 ) -> None:
-    """Lead a port of this machine to a pod's, until Ctrl-C."""
+    """Forward a local port to a pod, until Ctrl-C."""
     import contextlib
     import threading
 
@@ -82,7 +84,7 @@ def port_forward(
 
     local, _, remote = port.rpartition(":")
     if not re.fullmatch(r"(\d{0,5}:)?\d{1,5}", port) or max(int(remote), int(local or 0)) > 65535:
-        raise CliError(f"{port!r} is no port: write for example 7000, or 6379:7000")
+        raise CliError(f"{port!r} is not a port: use for example 7000 or 6379:7000")
     kube = existing(world, kubeconfig, context)
     target = PodName(namespace or kube.namespace, pod)
     with Forwarder(api_server(kube)) as forwarder, contextlib.ExitStack() as opened:
@@ -96,6 +98,6 @@ def port_forward(
             )
             here = opened.enter_context(leading)
         except OSError as error:
-            raise CliError(f"port {wanted} of this machine cannot be had: {error.strerror}") from error
-        typer.echo(f"Forwarding 127.0.0.1:{here} to port {remote} of {pod}; Ctrl-C ends it.")
+            raise CliError(f"cannot listen on local port {wanted}: {error.strerror}") from error
+        typer.echo(f"Forwarding 127.0.0.1:{here} to port {remote} of {pod}; press Ctrl-C to stop.")
         threading.Event().wait()

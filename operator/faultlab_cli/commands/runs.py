@@ -26,7 +26,7 @@ from faultlab_cli.options import (
 )
 
 OutputOfRun = Annotated[
-    Output, output_option("the verdict's document, as in verdict.json; all else goes to standard error")
+    Output, output_option("the verdict, as in verdict.json; everything else goes to standard error")
 ]
 
 
@@ -43,14 +43,14 @@ def run(
     world: RunWorldOption = None,
     seed: Annotated[
         int | None,
-        typer.Option("--seed", min=0, help="Of a simulation (default: the scenario's own, else 1)."),
+        typer.Option("--seed", min=0, help="The simulation's seed (default: spec.seed, or 1)."),
     ] = None,
     settings: Annotated[
         list[str] | None,
         typer.Option(
             "--set",
             metavar="FIELD=VALUE",
-            help="Change the scenario: a field of the system under load (preVote=false), or one of the "
+            help="Change the scenario: a field of its system (preVote=false), or a field of the "
             "scenario's spec by its path (load.users=50). May be repeated.",
         ),
     ] = None,
@@ -59,14 +59,14 @@ def run(
         typer.Option(
             "--compare",
             metavar="last|FOLDER",
-            help="Show this run beside an earlier one: the last of the scenario, or the one in the folder.",
+            help="Compare with an earlier run: this scenario's last one, or the one in FOLDER.",
         ),
     ] = None,
     open_page: Annotated[
         bool | None,
         typer.Option(
             "--open/--no-open",
-            help="Open the lab's page (default: where there is a browser, and the world is this run's own).",
+            help="Open the lab's page (default: if there is a browser and this run started the world).",
         ),
     ] = None,
     junit: Junit = None,
@@ -125,17 +125,17 @@ def run(
 
 def compare(
     before: Annotated[Path, typer.Argument(help="The folder of a run, such as results/NAME-TIME.")],
-    after: Annotated[Path, typer.Argument(help="That of another, which gets the page.")],
+    after: Annotated[Path, typer.Argument(help="The folder of another run; the page is written there.")],
     open_page: Annotated[
         bool | None,
-        typer.Option("--open/--no-open", help="Open the page (default: where there is a browser)."),
+        typer.Option("--open/--no-open", help="Open the page (default: if there is a browser)."),
     ] = None,
     output: Annotated[
         Output,
-        output_option("about, settings and numbers that differ, each with name, before, after; and page"),
+        output_option("the differences (`about`, `settings`, `numbers`) and the path of the `page`"),
     ] = Output.table,
 ) -> None:
-    """Show two runs side by side: which settings differ, and what came of it, on one time axis."""
+    """Compare the settings and results of two runs, and draw both on one time axis."""
     from faultlab_cli.comparing import compare as show
     from faultlab_cli.console import PipedConsole
 
@@ -146,43 +146,43 @@ def report(
     name: Annotated[
         str | None,
         typer.Argument(
-            help="A scenario that ran. Without one: the list of all runs.",
+            help="The scenario's name. Omit it to list all runs.",
             autocompletion=completing.scenarios,
         ),
     ] = None,
     namespace: Namespace = None,
     uid: Annotated[
         str | None,
-        typer.Option("--run", help="Its uid, or the beginning (default: the last)."),
+        typer.Option("--run", help="The run's uid or a prefix of it (default: the last run)."),
     ] = None,
     compare_with: Annotated[
         str | None,
         typer.Option(
             "--compare",
             metavar="last|RUN|FOLDER",
-            help="Show it beside another run: the one before it, one by its uid, or the one in the folder.",
+            help="Compare with another run: the previous one, the one with this uid, or the one in FOLDER.",
         ),
     ] = None,
     out: Out = None,
     open_page: Annotated[
         bool | None,
-        typer.Option("--open/--no-open", help="Open the report (default: where there is a browser)."),
+        typer.Option("--open/--no-open", help="Open the report (default: if there is a browser)."),
     ] = None,
     junit: Junit = None,
     summary: Summary = None,
     output: Annotated[
         Output,
-        output_option("without a name `runs`, as GET /v1/runs of the operator; else the verdict's document"),
+        output_option("the verdict or, without a name, `runs` as in the operator's GET /v1/runs"),
     ] = Output.table,
     exit_code: Annotated[
-        bool, typer.Option("--exit-code", help="Exit with the verdict's code, as `run` does, not with 0.")
+        bool, typer.Option("--exit-code", help="Exit with the code of the latest attempt, as `run` does.")
     ] = False,
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
-    """Fetch and open the report of a run that is over, also after its Scenario was deleted."""
+    """Fetch and open the report of a finished run, even after its Scenario was deleted."""
     from rich.text import Text
 
     from faultlab_cli import reports
@@ -194,7 +194,7 @@ def report(
 
     papers = Papers(junit, summary, output)
     if name is None and (junit or summary or compare_with):
-        raise CliError("--junit, --summary and --compare are of one run: name its scenario")
+        raise CliError("--junit, --summary and --compare apply to one run: name its scenario")
     papers.check()
     console = PipedConsole(stderr=output is not Output.table)
     kube = existing(world, kubeconfig, context)
@@ -223,27 +223,29 @@ def report(
 
 
 def check(
-    history: Annotated[Path, typer.Argument(help="A history's file; - reads standard input.")],
+    history: Annotated[Path, typer.Argument(help="A history file; - reads standard input.")],
     model: Annotated[
         str, typer.Option("--model", "-m", help="mixed, register, cas-register, append, kv, mutex, ...")
     ],
-    time_limit: Annotated[float, typer.Option("--time-limit", help="Seconds; beyond them: unknown.")] = 60.0,
-    as_json: Annotated[bool, typer.Option("--json", help="As --output json.")] = False,
-    output: Annotated[Output, output_option("result, message, and the window of what has no order")] = (
+    time_limit: Annotated[
+        float, typer.Option("--time-limit", help="Seconds to search before answering unknown.")
+    ] = 60.0,
+    as_json: Annotated[bool, typer.Option("--json", help="Same as --output json.")] = False,
+    output: Annotated[Output, output_option("the result, a message, and the operations that conflict")] = (
         Output.table
     ),
 ) -> None:
     """Judge a history: exit code 0 valid, 1 invalid, 2 unknown.
 
-    A history has a line when a client asks for something and one when it learns what became of it:
+    A history has one line when a client starts an operation and one when it learns the outcome:
 
     \b
     {"process":1,"type":"invoke","f":"write","key":"x","value":5,"time":1000}
     {"process":1,"type":"ok","f":"write","key":"x","value":5,"time":2000}
 
     type is invoke, then ok (it happened), fail (it certainly did not) or info (nobody knows); time is in
-    nanoseconds. Jepsen's and Maelstrom's history.edn and Jepsen's logs are read as well, and all of it packed
-    with gzip or zstd. docs/histories.md has the whole format and what each model knows.
+    nanoseconds. Jepsen's and Maelstrom's history.edn and Jepsen's logs work too. Files may be compressed
+    with gzip or zstd. docs/histories.md describes the format and the models.
     """
     from faultlab.checker.cli import run as run_check
 

@@ -151,7 +151,7 @@ class SimulatedWorld:
         if not self._deployed:
             return SystemSeen()
         waiting = [name for name in self.sim.machines if not self._knows_leader(name)]
-        said = f"{', '.join(waiting)} know no leader yet" if waiting else ""
+        said = f"{', '.join(waiting)} have no leader yet" if waiting else ""
         return SystemSeen(exists=True, ready=not waiting, message=said)
 
     def _knows_leader(self, name: str) -> bool:
@@ -233,18 +233,18 @@ def only_cluster(scenario: Scenario) -> RaftCluster:
     if len(systems) != 1 or systems[0].kind != RaftCluster.kind_name or not scenario.spec.systems:
         named = ", ".join(f"{key.kind} {key.name}" for key in systems)
         raise CliError(
-            "the simulation knows scenarios of one RaftCluster, which they make themselves; this one is "
+            "the simulation supports only scenarios that create one RaftCluster; this one is "
             f"about {named}: run it with --world embedded"
         )
     faults = {entry.fault.kind for entry in scenario.spec.timeline} - {NetworkPartition.kind_name}
     if faults:
         raise CliError(
-            f"the simulation knows no {' and no '.join(sorted(faults))}: run it with --world embedded"
+            f"the simulation does not support {' or '.join(sorted(faults))}: run it with --world embedded"
         )
     load = scenario.spec.load
     if load is not None and load.shape is not None and load.arrival.mode != "constantRate":
         raise CliError(
-            "the simulation knows shapes of a constant rate alone: write load.arrival.mode: constantRate, or "
+            "the simulation can shape only a constant rate: set load.arrival.mode: constantRate, or "
             "run it with --world embedded"
         )
     return RaftCluster.parse(system_manifest(scenario, scenario.spec.systems[0]))

@@ -54,7 +54,7 @@ SYSTEM = "spec.systems.0.spec"
             scenario("spec.timeline.0.fault.spec", topology={"type": "isolate", "with": {"role": "king"}}),
             "NetworkPartition .*-fault-1 is refused: .*spec.topology.with.role",
         ),
-        (scenario("spec.load.system", name="other"), "scenarios of one RaftCluster"),
+        (scenario("spec.load.system", name="other"), "scenarios that create one RaftCluster"),
     ],
 )
 def test_what_a_cluster_refuses_is_not_simulated(

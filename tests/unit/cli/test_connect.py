@@ -133,7 +133,7 @@ async def test_a_member_that_dies_is_followed_by_another_and_nothing_is_sent_twi
 
 
 async def test_who_is_asked_for_must_be_there(members: Members) -> None:
-    with pytest.raises(CliError, match="demo-7 is no member of demo that runs; there are demo-0, demo-1"):
+    with pytest.raises(CliError, match="demo-7 is not a running member of demo; running: demo-0, demo-1"):
         await talk(members, [], member="demo-7")
     members.dead |= {"demo-0", "demo-1"}
     with pytest.raises(CliError, match="there is no store demo in namespace shop"):

@@ -36,7 +36,7 @@ def test_each_command_that_prints_data_has_the_option_and_says_what_it_prints(co
     text = " ".join(run(command, "--help").split())
     assert ("--output" in text) is (command not in NO_DATA)
     if command not in NO_DATA and command != "get":  # kubectl's users know what it prints
-        assert "json and yaml are for programs: " in text
+        assert "json or yaml prints " in text
 
 
 def test_json_and_yaml_are_the_same_document() -> None:

@@ -112,13 +112,13 @@ def test_a_run_is_shown_beside_another_that_the_lab_keeps(
     assert "aaaa1111" in (one[0] / "report.html").read_text()
     assert one[1] == tmp_path / "out" == folder[0]
     for wanted, uid in (("last", "aaaa1"), ("cccc", "aaaa2"), ("nowhere", "aaaa2")):
-        with pytest.raises(CliError, match=f"--compare {wanted} is of no single run"):
+        with pytest.raises(CliError, match=f"--compare {wanted} does not match exactly one"):
             fetch(lab, tmp_path / "out", uid, compare_with=wanted)
 
 
 @pytest.mark.parametrize(
     ("uid", "told"),
-    [("aaaa", "is of several runs"), ("zzz", "is of no run"), ("cccc", r"under way \(phase Fault\)")],
+    [("aaaa", "matches several runs"), ("zzz", "matches no run"), ("cccc", r"under way \(phase Fault\)")],
 )
 def test_a_uid_that_is_of_no_single_finished_run_is_refused(
     lab: Cluster, tmp_path: Path, uid: str, told: str
@@ -129,7 +129,7 @@ def test_a_uid_that_is_of_no_single_finished_run_is_refused(
 
 def test_a_name_without_a_run_or_with_none_that_is_over_says_so(lab: Cluster, tmp_path: Path) -> None:
     lab.answers[proxied("v1/runs")] = [{"runs": []}, {"runs": [UNDER_WAY]}]
-    with pytest.raises(CliError, match="keeps no run of ns/s"):
+    with pytest.raises(CliError, match="has no stored run of ns/s"):
         fetch(lab, tmp_path)
     with pytest.raises(CliError, match=r"is under way \(phase Fault\)"):
         fetch(lab, tmp_path)

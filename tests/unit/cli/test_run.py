@@ -186,7 +186,7 @@ def test_a_run_survives_the_operators_replacement(lab: Lab, tmp_path: Path) -> N
     lab.has_verdict("op-2")
     assert lab.run(tmp_path) == 1
     assert "Waiting: the operator does not answer: no pod" in lab.screen.getvalue()
-    assert "The operator answers again." in lab.screen.getvalue()
+    assert "The operator is responding again." in lab.screen.getvalue()
 
 
 @pytest.mark.parametrize("uid", [None, "another"])

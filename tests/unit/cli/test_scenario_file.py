@@ -12,13 +12,13 @@ from faultlab_cli.run import load_scenario
 @pytest.mark.parametrize(
     ("text", "hint"),
     [
-        ("", "holds nothing"),
+        ("", "contains nothing"),
         ("kind: [", "not YAML"),
         ("kind: Scenario\nmetadata: {name: 7}", r"metadata.name must be text \(quote it\)"),
         ("kind: Scenario\nmetadata: {name: ../x}", "not a valid name"),
         ("kind: Scenario\nmetadata: {name: a}\nspec: {systems: [a]}", r"systems\[0\] must be a mapping"),
         ("just words", "no object"),
-        ("kind: Pod\nmetadata: {name: x}", "holds Pod"),
+        ("kind: Pod\nmetadata: {name: x}", "contains Pod"),
         ("kind: Scenario\nspec: {}", "metadata.name"),
         ("kind: Scenario\nmetadata:\nspec: {}", "metadata.name"),
         ("kind: Scenario\nmetadata: text\nspec: {}", "metadata.name"),

@@ -124,4 +124,4 @@ def test_a_case_with_impossible_values_is_refused_in_a_sentence(tmp_path: Path) 
     result = call("--case", path, "--out", tmp_path / "out")
 
     assert isinstance(result.exception, CliError)
-    assert f"{path} has values that no run can have" in str(result.exception)
+    assert f"{path} has invalid values" in str(result.exception)

@@ -186,9 +186,9 @@ def _two_systems(text: str) -> str:
 @pytest.mark.parametrize(
     ("change", "options", "complaint"),
     [
-        (str, ["--seed", "3"], "--seed is of a simulation"),
+        (str, ["--seed", "3"], "--seed applies only to a simulation"),
         (str, ["--world", "simulation", "--context", "kind-x"], "leave --context out"),
-        (_two_systems, ["--world", "simulation"], "scenarios of one RaftCluster"),
+        (_two_systems, ["--world", "simulation"], "scenarios that create one RaftCluster"),
         (lambda text: text.replace("users: 12", "users: many"), ["--world", "simulation"], "users"),
         (
             lambda text: text.replace(

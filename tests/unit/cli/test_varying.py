@@ -49,11 +49,11 @@ def test_where_a_string_stands_another_one_comes() -> None:
 @pytest.mark.parametrize(
     ("setting", "said"),
     [
-        ("preVote", "no FIELD=VALUE"),
-        ("load..users=5", "no FIELD=VALUE"),
+        ("preVote", "not FIELD=VALUE"),
+        ("load..users=5", "not FIELD=VALUE"),
         ("timeline.1.at=4s", "list of 1"),
         ("timeline.first.at=4s", "list of 1"),
-        ("load.users.most=4", "users holds a value"),
+        ("load.users.most=4", "users is a value"),
         ("load={", "not YAML"),
     ],
 )
@@ -83,7 +83,7 @@ def test_the_last_run_is_the_latest_of_the_same_scenario(
     Path("results/spoilt/verdict.json").write_text("{")
     assert earlier_run("last", "s") == wanted
     assert earlier_run("results/old", "s") == Path("results/old")
-    with pytest.raises(CliError, match=r"holds no verdict\.json"):
+    with pytest.raises(CliError, match=r"has no verdict\.json"):
         earlier_run("results", "s")
 
 

@@ -81,7 +81,7 @@ def test_inspect_shows_what_there_is(tmp_path: Path) -> None:
         "demo-0 of cluster demo",
         "term 3, vote demo-2, commit 39",
         "up to entry 10",
-        "11-41 behind it",
+        "11-41 after it",
         "voters demo-0,demo-1,demo-2 learners demo-3#41",
         "demo-1 one",
         "000000000010-000001.snap",
