@@ -177,6 +177,7 @@ def operator_pod(pages_url: str) -> Document:
                     _field("POD_UID", "metadata.uid"),
                     _field("POD_NAMESPACE", "metadata.namespace"),
                     {"name": "FAULTLAB_WORLD", "value": "embedded"},
+                    {"name": "FAULTLAB_SINGLE_USER", "value": "true"},
                     {"name": "FAULTLAB_IMAGE", "value": IMAGE},
                     {"name": "FAULTLAB_PAGES_URL", "value": pages_url},
                     {"name": "FAULTLAB_SCENARIOS", "value": str(SCENARIOS.folder)},
