@@ -25,6 +25,12 @@ _TOO_LARGE: Final = f"more than {MAX_BYTES >> 20} MiB"
 _TOO_MANY: Final = f"more than {MAX_VALUES:,} values"
 _TOO_DEEP: Final = f"nested more than {MAX_DEPTH} levels deep"
 _SURROGATE: Final = re.compile("[\ud800-\udfff]")
+_HINTS: Final = {
+    r"^ *\t": "indent with spaces, not tabs",
+    r"^```": "remove the Markdown fence (```)",
+    r"^ *//": "comments start with #, not //",
+    r"\xa0": "replace the non-breaking spaces (U+00A0) with ordinary ones",
+}
 _NOT_SPACE: Final = re.compile(r"\S")
 
 
@@ -72,9 +78,11 @@ def _parse_json(text: str, source: str) -> list[Any]:
 
     YAML 1.1 is not quite a superset of JSON: it takes 1e3 for text and rejects surrogate pairs.
     """
+    if text.count("[") + text.count("{") > MAX_VALUES:
+        return []  # Probably over the limit: the YAML parser stops there, while json would build everything.
     documents: list[Any] = []
     decoder, position = json.JSONDecoder(), 0
-    while (start := _NOT_SPACE.search(text, position)) and len(documents) <= MAX_VALUES:
+    while start := _NOT_SPACE.search(text, position):
         if start[0] != "{":
             return []
         try:
@@ -127,8 +135,11 @@ def _syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
     problem = ", ".join(filter(None, (error.context, error.problem)))
     if (mark := error.problem_mark) is None:
         return problem
-    if text[mark.index : mark.index + 1] == "\t":
-        problem += "; indent with spaces, not tabs"
+    # The parser often notices a mistake a line or two later.
+    nearby = "\n".join(text[: mark.index + 3].rsplit("\n", 3)[-3:])
+    for pattern, hint in _HINTS.items():
+        if re.search(pattern, nearby, re.MULTILINE):
+            problem += f"; {hint}"
     return f"line {mark.line + 1}, column {mark.column + 1}: {problem}"
 
 
