@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Protocol
 
-from faultlab_embedded.node import commands, logs, probes, state_file
+from faultlab_embedded.node import commands, logs, priority, probes, state_file
 from faultlab_embedded.node.attachment import Attachment, Audience
 from faultlab_embedded.node.backoff import BackOff
 from faultlab_embedded.node.context import NodeContext
@@ -166,6 +166,7 @@ class ContainerRunner:
             read_only=bool(security.get("readOnlyRootFilesystem")),
             privileged=bool(security.get("privileged")),
             no_new_privileges=security.get("allowPrivilegeEscalation") is False,
+            niceness=priority.niceness_of(self._around.pod),
             stdin=bool(container.get("stdin")),
             terminal=bool(container.get("tty")),
         )
@@ -373,6 +374,7 @@ class ContainerRunner:
             env={**self._env, **(more or {})},
             cwd=self._container.get("workingDir") or "/",
             no_new_privileges=security.get("allowPrivilegeEscalation") is False,
+            niceness=priority.niceness_of(self._around.pod),
         )
 
     # Files

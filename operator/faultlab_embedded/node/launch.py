@@ -12,7 +12,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from typing import Any
 
+from faultlab_embedded.node.priority import renice_session
 from faultlab_embedded.node.reaper import Reaper
 from faultlab_embedded.node.rootfs import Bind
 from faultlab_embedded.node.stdio import Ends, Input, Stdio
@@ -45,6 +47,7 @@ class Launch:
     read_only: bool = False
     privileged: bool = False
     no_new_privileges: bool = False
+    niceness: int = 0
     stdin: bool = False
     terminal: bool = False
 
@@ -57,6 +60,7 @@ class Extra:
     env: Mapping[str, str]
     cwd: str = "/"
     no_new_privileges: bool = False
+    niceness: int = 0
 
     def spec(self) -> dict[str, object]:
         """What the shim is told."""
@@ -66,6 +70,7 @@ class Extra:
             "env": dict(self.env),
             "cwd": self.cwd,
             "noNewPrivileges": self.no_new_privileges,
+            "niceness": self.niceness,
         }
 
 
@@ -110,6 +115,7 @@ class Launcher:
             "env": dict(launch.env),
             "cwd": launch.cwd,
             "noNewPrivileges": launch.no_new_privileges,
+            "niceness": launch.niceness,
         }
         ends = Ends.terminal() if launch.terminal else Ends.pipes(stdin=launch.stdin)
         return await self._heard(spec, dict(launch.namespaces), ends, output)
@@ -126,7 +132,7 @@ class Launcher:
             return await self._start({**extra.spec(), "terminal": terminal}, namespaces, stdio)
 
     async def _heard(
-        self, spec: Mapping[str, object], namespaces: dict[str, int], ends: Ends, output: Output
+        self, spec: Mapping[str, Any], namespaces: dict[str, int], ends: Ends, output: Output
     ) -> Process:
         """Starts a process whose output goes to `output`."""
         silent = {"stdout", "stderr"}
@@ -146,7 +152,7 @@ class Launcher:
         process.input = ends.input()
         return process
 
-    async def _start(self, spec: Mapping[str, object], namespaces: dict[str, int], stdio: Stdio) -> Process:
+    async def _start(self, spec: Mapping[str, Any], namespaces: dict[str, int], stdio: Stdio) -> Process:
         """Descriptors in `namespaces` and `stdio` stay the caller's."""
         with ExitStack() as ours:
             status_read, status_write = os.pipe()
@@ -167,7 +173,9 @@ class Launcher:
                 _abandon(shim, told)
                 text = f"the container did not start within {START_TIMEOUT_S:.0f} s"
                 raise StartFailed(text) from error
-        return self._started(told.decode(errors="replace").splitlines())
+        process = self._started(told.decode(errors="replace").splitlines())
+        renice_session(process.pid, spec["niceness"], process.exited)
+        return process
 
     def _spawn(self, document: int, status: int, stdio: Stdio, namespaces: list[int]) -> int:
         shim = subprocess.Popen(

@@ -43,6 +43,7 @@ def main() -> None:
     status = spec["statusFd"]
     os.set_inheritable(status, False)
     try:
+        os.nice(spec["niceness"])
         child = _enter_and_fork(spec)
         if child == 0:
             _become(spec)

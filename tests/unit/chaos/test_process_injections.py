@@ -143,11 +143,14 @@ def test_a_process_is_held_exactly_at_its_mark(pods: Pods, tmp_path: Path) -> No
     process = pods.start(MARKS, output)
     pause = ProcessInjection("f", 60_000, held=(POD,), mark=True)
     until(lambda: len(output.read_bytes()) > 100, "at work")
+    before = time.time_ns()
     with injector(pods) as agent:
         agent.apply("lab", [pause])
         until(lambda: (agent.apply("lab", [pause]), one(agent.standing()))[1].applied, "held at the mark")
         until(lambda: {state_of(thread) for thread in threads_of(process)} == {"t"}, "held as a whole")
         assert output.read_text().split()[-1] == "checked"
+        held = time.time_ns()
+        assert before < one(agent.standing()).marked_unix_ns < held
         agent.apply("lab", [])
     until(lambda: output.read_text().split()[-1] == "written", "went on where it was")
 

@@ -1,0 +1,31 @@
+"""Ordinary pods yield the CPU to critical ones."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from faultlab_embedded.node import priority
+from faultlab_embedded.node.static import MIRROR
+
+
+def test_only_static_pods_and_system_classes_keep_their_priority() -> None:
+    assert priority.niceness_of({"metadata": {"annotations": {MIRROR: "x"}}, "spec": {}}) == 0
+    assert priority.niceness_of({"metadata": {}, "spec": {"priorityClassName": "system-node-critical"}}) == 0
+    assert priority.niceness_of({"metadata": {}, "spec": {"priorityClassName": "high"}}) > 0
+    assert priority.niceness_of({"metadata": {}, "spec": {}}) > 0
+
+
+async def test_a_session_is_reniced_despite_the_kernels_rate_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    loop = asyncio.get_running_loop()
+    written, refusals = loop.create_future(), [BlockingIOError(), BlockingIOError()]
+
+    def write(path: Path, text: str) -> None:
+        if refusals:
+            raise refusals.pop()
+        written.set_result((str(path), text))
+
+    monkeypatch.setattr(Path, "write_text", write)
+    monkeypatch.setattr(priority, "_RETRY_S", 0)
+    priority.renice_session(41, 7, loop.create_future())
+    assert await asyncio.wait_for(written, 30) == ("/proc/41/autogroup", "7")
