@@ -13,10 +13,10 @@ import asyncio
 import contextlib
 import os
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from ipaddress import ip_network
 from pathlib import Path
-from types import MappingProxyType
 from typing import Final, NamedTuple, TypeVar
 
 from pyroute2 import IPRoute
@@ -25,9 +25,8 @@ from pyroute2.netlink.exceptions import NetlinkError
 from faultlab_embedded.network.pool import AddressPool, PoolExhausted
 from faultlab_embedded.node import syscalls as sc
 
-NODE_ADDRESS = "10.88.0.1"
 BRIDGE = "faultlab0"
-_FIRST_POD = 256  # 10.88.1.0 and up, fd10:88::100 and up
+_FIRST_POD = 256  # 198.18.1.0 and up, fd10:88::100 and up
 _POOL_SIZE = 4096
 _NO_DUPLICATES: Final = 0x02
 """IFA_F_NODAD: an IPv6 address is used at once, not after a second in which another might claim it."""
@@ -37,18 +36,18 @@ class Family(NamedTuple):
     """The pods' network in one address family."""
 
     subnet: str
-    prefix_length: int
-    node_address: str
     flags: int = 0
 
+    @property
+    def prefix_length(self) -> int:
+        return ip_network(self.subnet).prefixlen
 
-FAMILIES: Final[Mapping[str, Family]] = MappingProxyType(
-    {
-        "IPv4": Family("10.88.0.0/16", 16, NODE_ADDRESS),
-        "IPv6": Family("fd10:88::/64", 64, "fd10:88::1", _NO_DUPLICATES),
-    }
-)
-"""By the names that Kubernetes has for them (`ipFamilies`)."""
+    @property
+    def node_address(self) -> str:
+        return str(ip_network(self.subnet)[1])
+
+
+_IPV6: Final = Family("fd10:88::/64", _NO_DUPLICATES)
 
 T = TypeVar("T")
 
@@ -85,8 +84,10 @@ class Sandbox:
 class Bridge:
     """The pods' network in the current network namespace. Call `start` once, there."""
 
-    def __init__(self, ip_families: Sequence[str] = ("IPv4",)) -> None:
-        self._families = [FAMILIES[name] for name in ip_families]
+    def __init__(self, ip_families: Sequence[str], ipv4_subnet: str) -> None:
+        """`ip_families` are named as in Kubernetes: `IPv4`, `IPv6`."""
+        known = {"IPv4": Family(ipv4_subnet), "IPv6": _IPV6}
+        self._families = [known[name] for name in ip_families]
         self._pools = [AddressPool(family.subnet, _FIRST_POD, _POOL_SIZE) for family in self._families]
         self._index = 0
         self._count = 0
@@ -137,7 +138,7 @@ class Bridge:
             for kind in ("net", "uts", "ipc"):
                 sandbox.namespaces[kind] = os.open(f"/proc/thread-self/ns/{kind}", os.O_RDONLY | os.O_CLOEXEC)
             sc.sethostname(hostname)
-            if FAMILIES["IPv6"] not in self._families:
+            if _IPV6 not in self._families:
                 with contextlib.suppress(OSError):  # a kernel without IPv6 has nothing to switch off
                     Path("/proc/sys/net/ipv6/conf/default/disable_ipv6").write_text("1")
             inside = stack.enter_context(IPRoute())

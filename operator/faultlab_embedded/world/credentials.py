@@ -1,7 +1,7 @@
 """What clients and pods need to reach this world's API server, below HOME/pki.
 
 Tokens are kept from one life of the world to the next; certificates are made anew at each start, so that none
-expires.
+expires and they name the node's current address.
 """
 
 from __future__ import annotations
@@ -20,7 +20,6 @@ from faultlab_embedded.apiserver.credentials import (
     new_token,
     write_private,
 )
-from faultlab_embedded.network.bridge import FAMILIES
 
 ADMIN = "kubernetes-admin"
 DEFAULT_NAMESPACE = "faultlab"
@@ -55,11 +54,11 @@ class Credentials:
         write_private(path, text.encode())
 
 
-def load(directory: Path) -> Credentials:
+def load(directory: Path, node_address: str) -> Credentials:
     """Certificates for loopback and the bridge, and the tokens of this home, made where missing."""
     directory.mkdir(parents=True, exist_ok=True)
     directory.chmod(0o700)
-    certificates = make_certificates([family.node_address for family in FAMILIES.values()])
+    certificates = make_certificates([node_address])
     certificates.write(directory)
     admin = _kept(directory / "token", new_token)
     secret = _kept(directory / "secret", new_token).encode()

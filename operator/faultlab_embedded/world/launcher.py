@@ -14,6 +14,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
+from faultlab_embedded.network.subnet import choose_subnet
 from faultlab_embedded.node.images import ImageTable
 from faultlab_embedded.world.errors import NamespacesForbidden, NotLinux, PortTaken, StartFailed
 from faultlab_embedded.world.holding import request_persist
@@ -39,6 +40,7 @@ class Order:
     pages_fd: int
     ready_fd: int
     ip_families: list[str]
+    ipv4_subnet: str
     front: str
 
 
@@ -137,6 +139,7 @@ def _start(
             pages_fd=pages.fileno(),
             ready_fd=ready_write,
             ip_families=list(ip_families),
+            ipv4_subnet=choose_subnet(),
             front=front,
         )
         os.write(document, json.dumps(asdict(order)).encode())

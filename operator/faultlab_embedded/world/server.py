@@ -81,10 +81,10 @@ class _World:
             loop.add_signal_handler(number, self._stop.set)
         reaper = Reaper()
         reaper.install()
-        keys = credentials.load(self._home.pki)
+        bridge = Bridge(self._order["ip_families"], self._order["ipv4_subnet"])
+        keys = credentials.load(self._home.pki, bridge.node_address)
         self._home.database.parent.mkdir(parents=True, exist_ok=True)
         registry = open_registry(self._home.database)
-        bridge = Bridge(self._order["ip_families"])
         await in_own_thread(bridge.start)
         async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=256, force_close=True)) as http:
             kubelet = self._make_node(registry, bridge, reaper, keys, http)

@@ -10,10 +10,14 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable
+from ipaddress import ip_network
 from pathlib import Path
 from typing import Any
 
 import pytest
+
+from faultlab_embedded.network.subnet import choose_subnet
+from faultlab_embedded.node.priority import ORDINARY_NICENESS
 
 pytestmark = pytest.mark.e2e
 
@@ -109,6 +113,12 @@ def test_pod_sees_its_own_world_only(api: Any) -> None:
     assert text[3:] == ["alone", "alone", "host is safe", "tmp"]
 
 
+def test_an_ordinary_pod_is_nicer_than_a_critical_one_and_so_is_its_session(api: Any) -> None:
+    reniced = f"while grep -qsv 'nice {ORDINARY_NICENESS}' /proc/self/autogroup; do sleep 0.05; done; nice"
+    assert int(api.output("ordinary", ["sh", "-c", reniced])) == min(19, os.nice(0) + ORDINARY_NICENESS)
+    assert int(api.output("critical", ["nice"], priorityClassName="system-node-critical")) == os.nice(0)
+
+
 def test_read_only_root_leaves_only_volumes_writable(api: Any) -> None:
     script = "for d in / /tmp /run /etc /data; do touch $d/x 2>/dev/null && echo $d; done; true"
     container = {
@@ -152,8 +162,9 @@ def test_volumes_and_environment_arrive(api: Any) -> None:
     )
     command = ["python", "-c", script]
     text = api.output("full", command, container=container, volumes=volumes, labels={"a": "b"})
+    node = str(ip_network(choose_subnet())[1])
     assert json.loads(text) == [
-        "full", "s3cret", "hello", "hello", "s3cret", 'a="b"', "default", True, True, "10.88.0.1",
+        "full", "s3cret", "hello", "hello", "s3cret", 'a="b"', "default", True, True, node,
     ]  # fmt: skip
 
 

@@ -1,0 +1,38 @@
+"""Chooses the pods' IPv4 subnet so that their addresses belong to nobody else.
+
+Pod addresses exist only inside the world. A client that dials one from outside follows the machine's routes,
+and must not reach another host that way.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from ipaddress import IPv4Network
+from pathlib import Path
+from typing import Final
+
+SUBNETS: Final = ("198.18.0.0/15", "198.19.0.0/16", "240.88.0.0/16", "248.88.0.0/16")
+"""Set aside for test beds (RFC 2544); its upper half, as some VPNs take only the lower; class E."""
+
+_ROUTES: Final = Path("/proc/net/fib_trie")
+"""Unlike /proc/net/route it lists all routing tables: VPNs often have their own."""
+_DEAD_ENDS: Final = frozenset({"BLACKHOLE", "UNREACHABLE", "PROHIBIT", "THROW"})
+_SHORTEST_PREFIX: Final = 8
+"""Anything wider is the default route or a part of it, such as a VPN's 128.0.0.0/1."""
+
+
+def choose_subnet(routes: Path = _ROUTES) -> str:
+    """The first of SUBNETS for which the machine has no route of its own; the last if it has one for each."""
+    try:
+        routed = list(_destinations(routes.read_text()))
+    except OSError:
+        routed = []
+    return next((each for each in SUBNETS if not any(map(IPv4Network(each).overlaps, routed))), SUBNETS[-1])
+
+
+def _destinations(fib_trie: str) -> Iterator[IPv4Network]:
+    for address, entries in re.findall(r"\|-- (\S+)((?:\s+/.*)+)", fib_trie):
+        for prefix, kind in re.findall(r"/(\d+) \S+ (\w+)", entries):
+            if kind not in _DEAD_ENDS and int(prefix) >= _SHORTEST_PREFIX:
+                yield IPv4Network((address, int(prefix)))
