@@ -168,7 +168,7 @@ class _World:
         self, registry: Registry, kubelet: Kubelet, keys: credentials.Credentials, node_address: str
     ) -> None:
         """API on loopback outside and on the bridge inside; pages on loopback outside."""
-        app = build_app(registry, kubelet, Settings(tokens=keys.tokens))
+        app = build_app(registry, kubelet, Settings(tokens=keys.tokens, private_pod_network=True))
         api = web.AppRunner(app, shutdown_timeout=SHUTDOWN_TIMEOUT_S, handle_signals=False)
         pages = web.AppRunner(
             build_pages(registry, kubelet, self._order["front"]), shutdown_timeout=SHUTDOWN_TIMEOUT_S
