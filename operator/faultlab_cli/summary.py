@@ -25,7 +25,11 @@ def print_verdict(console: Console, verdict: VerdictDocument, out: Path, page: s
     lines.append(f"  {verdict.scenario}\n")
     reasons = verdict.reasons or (outcome(verdict),)
     for reason in reasons:
-        lines.append(f"\n  {reason}")
+        lines.append(f"\n{reason}")
+    if verdict.headline:
+        lines.append("\n")
+    for sentence in verdict.headline:
+        lines.append(f"\n{sentence}", style="bold")
     console.print(Panel(lines, border_style=BORDERS[verdict.verdict], padding=(1, 2)))
     for sentence in verdict.story:
         console.print(Text(f"  {sentence}"))
@@ -44,7 +48,7 @@ def print_verdict(console: Console, verdict: VerdictDocument, out: Path, page: s
         line.append(f"{check.name}", style="bold")
         line.append(f"  {check.message}" if check.message else "")
         if check.operations:
-            line.append(f"  ({check.operations:,} looked at, {check.time_ms:.0f} ms)", style="dim")
+            line.append(f"  ({check.operations:,} checked, {check.time_ms:.0f} ms)", style="dim")
         console.print(line)
     console.print(Text.assemble("\n  report   ", (str(out / "report.html"), "bold")), soft_wrap=True)
     console.print(f"  files    {out}", soft_wrap=True)
@@ -74,9 +78,9 @@ def _numbers(verdict: VerdictDocument) -> Table:
     operations = verdict.operations
     table.add_row("operations", f"{operations.ok} ok, {operations.fail} failed, {operations.info} unknown")
     if verdict.served is not None:
-        table.add_row("load served", f"{verdict.served:.0%}; for some of it there was no capacity")
+        table.add_row("load served", f"{verdict.served:.0%}; the rest was refused for lack of capacity")
     if verdict.leader_before or verdict.leader_after:
-        table.add_row("leader", f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}")
+        table.add_row(verdict.leader_title, f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}")
         if verdict.terms:
             table.add_row("terms", ", ".join(str(term) for term in verdict.terms))
         table.add_row("failover", _ms(verdict.failover_ms))

@@ -20,9 +20,9 @@ from faultlab_operator.report.packed import packed
 from faultlab_operator.report.page import MAX_BYTES, frame_of, lanes_of, page
 from faultlab_operator.report.series import bucketed
 from faultlab_operator.report.words import milliseconds, number, share
+from faultlab_operator.scenario.availability import PAUSE_NS
 from faultlab_operator.scenario.measure import silences
 from faultlab_operator.scenario.recorded import RecordedRun
-from faultlab_operator.scenario.story import PAUSE_NS
 from faultlab_operator.scenario.words import duration
 from faultlab_operator.systems import SYSTEMS
 
@@ -76,7 +76,11 @@ def changed_surroundings(before: VerdictDocument, after: VerdictDocument) -> lis
 def changed_settings(before: Any, after: Any) -> list[Difference]:
     """The fields in which two scenarios' specs differ, each by its path; systems go by their names."""
     old, new = (
-        {path: value for path, value in _leaves(_whole(each)) if path not in WORDS}
+        {
+            path: value
+            for path, value in _leaves(_whole(each))
+            if path not in WORDS and ".preventedBy" not in path
+        }
         for each in (before, after)
     )
     values = {path: (old.get(path, NOT_SET), new.get(path, NOT_SET)) for path in dict.fromkeys([*old, *new])}
@@ -108,7 +112,7 @@ def numbers(before: Judged, after: Judged) -> list[Difference]:
     checks = [{check.name: check.result for check in each.verdict.checks} for each in (before, after)]
     return [
         *(Difference(name, old, new) for (name, old), (_, new) in pairs if {old, new} - NOTHING),
-        *([Difference("answered of the load", *map(share, served))] if any(served) else []),
+        *([Difference("load served", *map(share, served))] if any(served) else []),
         *(
             Difference(name, happened[0].get(name, "-"), happened[1].get(name, "-"))
             for name in dict.fromkeys([*happened[0], *happened[1]])
@@ -217,9 +221,9 @@ def _numbers(judged: Judged) -> list[tuple[str, str]]:
         ("verdict", verdict.verdict),
         ("failover", milliseconds(verdict.failover_ms)),
         ("unavailability", milliseconds(verdict.unavailability_ms)),
-        ("no write succeeded for, all in all", duration(standing_ns)),
-        ("acknowledged writes that are gone", number(verdict.lost_writes)),
-        ("leader", f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}"),
+        ("total time without a successful write", duration(standing_ns)),
+        ("acknowledged writes lost", number(verdict.lost_writes)),
+        (verdict.leader_title, f"{verdict.leader_before or '-'} → {verdict.leader_after or '-'}"),
         ("elections", str(len(verdict.terms) or "-")),
         ("operations that succeeded", number(operations.ok)),
         ("refused", number(operations.fail)),
@@ -233,7 +237,7 @@ def _called(verdict: VerdictDocument) -> str:
 
 def _changes(settings: Sequence[Difference]) -> str:
     if not settings:
-        return "<p>Both ran with the same settings: what differs is chance.</p>"
+        return "<p>Both ran with the same settings: any difference is due to chance.</p>"
     return _rows(settings)
 
 

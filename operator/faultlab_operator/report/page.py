@@ -22,15 +22,19 @@ from faultlab_operator.report.heat import heat_maps
 from faultlab_operator.report.inline import source_hash
 from faultlab_operator.report.packed import packed
 from faultlab_operator.report.sections import checks, event_list, facts, faults, phases, side_by_side, tables
-from faultlab_operator.report.series import Buckets, bucketed, is_unequal_cas, role_lanes
+from faultlab_operator.report.series import Buckets, bucketed, role_lanes
 from faultlab_operator.report.words import number, tiles
+from faultlab_operator.scenario import topology
+from faultlab_operator.scenario.availability import is_unequal_cas
 from faultlab_operator.scenario.counting import history_ns
+from faultlab_operator.scenario.fault_story import describe_restarts
 from faultlab_operator.scenario.gist import gist, outcome
-from faultlab_operator.scenario.hearing import hearing_under
+from faultlab_operator.scenario.hearing import hearing_under, leader_title
 from faultlab_operator.scenario.record import RunRecord
 from faultlab_operator.scenario.recorded import RecordedRun
 from faultlab_operator.scenario.reigns import is_election
 from faultlab_operator.scenario.times import NS_PER_S
+from faultlab_operator.scenario.words import in_term
 
 POLICY: Final = (
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'"
@@ -98,7 +102,7 @@ def page(template: str, **parts: str) -> str:
 def replay(changes: Sequence[Change], proofs: Sequence[Proof], still: str, limit: int) -> str:
     """The members over time: as a replay of so many letters at most, and as the drawing `still` for whoever
     has no scripts, or paper."""
-    heads = "<h2>Members over time</h2><p class='soft'>What each member took itself to be.</p>"
+    heads = "<h2>Members over time</h2><p class='soft'>The role that each member believed it had.</p>"
     drawing = f'<section class="card still">{heads}{still}</section>'
     if not changes:
         return drawing
@@ -122,35 +126,32 @@ def frame_of(run: RecordedRun, buckets: Buckets) -> Frame:
     record = run.record
     if record.load_started_at is not None:
         for fault in record.faults:
-            if fault.injected_at is None:
+            if fault.onset is None:
                 continue
             healed = None if fault.healed_at is None else history_ns(record, fault.healed_at) / NS_PER_S
             label = _label(fault, record)
-            bands.append(Band(history_ns(record, fault.injected_at) / NS_PER_S, healed or end, label))
+            bands.append(Band(history_ns(record, fault.onset) / NS_PER_S, healed or end, label))
         marks = [
-            Mark(event.time_ns / NS_PER_S, _elected(event))
+            Mark(event.time_ns / NS_PER_S, _elected(event, record))
             for event in run.events
             if is_election(event) and event.time_ns is not None and event.time_ns >= start * NS_PER_S
         ]
     return Frame(start, end, tuple(bands), tuple(marks[:MAX_MARKS]), left=room_for(_all_members(run)))
 
 
-def _elected(event: RunEvent) -> str:
-    return f"{event.subject} leads" if event.term is None else f"{event.subject} elected, term {event.term}"
+def _elected(event: RunEvent, record: RunRecord) -> str:
+    system = next((name for name, members in record.members.items() if event.subject in members), "")
+    return f"{event.subject} becomes {leader_title(record, system)}{in_term(event.term, ', ')}"
 
 
 def _label(fault: FaultRecord, record: RunRecord) -> str:
-    """Of the band over the charts: who was cut off, or into how many groups the members fell."""
-    groups = hearing_under(fault, record).groups() or ()
-    if len(groups) > 2:
-        return f"{len(groups)} groups"
-    if fault.cut_off:
-        return f"cut off: {', '.join(fault.cut_off)}"
-    return fault.name if fault.cut_edges else fault.does or fault.name
+    """Of the band over the charts."""
+    hearing = hearing_under(fault, record)
+    return (fault.does or fault.name) if hearing.whole else topology.label(hearing)
 
 
 def lanes_of(run: RecordedRun, frame: Frame) -> str:
-    """What each member took itself to be."""
+    """The role that each member believed it had."""
     roles = role_lanes(run.events, _all_members(run), frame.start_s, frame.end_s)
     cut_off: dict[str, list[tuple[float, float]]] = {}
     faults_and_bands = zip((f for f in run.record.faults if f.injected_at), frame.bands, strict=False)
@@ -173,9 +174,10 @@ def _subtitle(verdict: VerdictDocument) -> str:
 
 
 def _reasons(verdict: VerdictDocument) -> str:
-    if not verdict.reasons:
+    reasons = [*verdict.reasons, *(text for fault in verdict.faults for text in describe_restarts(fault))]
+    if not reasons:
         return ""
-    items = "".join(f"<li>{html.escape(reason)}</li>" for reason in verdict.reasons)
+    items = "".join(f"<li>{html.escape(reason)}</li>" for reason in reasons)
     return f"<ul class='reasons'>{items}</ul>"
 
 

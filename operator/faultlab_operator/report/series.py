@@ -7,7 +7,8 @@ from collections.abc import Container, Sequence
 from dataclasses import dataclass
 
 from faultlab.contract.run import RunEvent
-from faultlab.history.operations import UNEQUAL, Operation
+from faultlab.history.operations import Operation
+from faultlab_operator.scenario.availability import is_unequal_cas
 from faultlab_operator.scenario.times import NS_PER_MS, NS_PER_S
 
 BUCKET_MS = 250
@@ -82,12 +83,6 @@ def _count(bucket: Bucket, operation: Operation) -> None:
         bucket.refused += 1
     else:
         bucket.unknown += 1
-
-
-def is_unequal_cas(operation: Operation) -> bool:
-    """A cas that was decided, and found another value; a leader's term comes with an answer only."""
-    decided = operation.term is not None or operation.error == UNEQUAL
-    return operation.f == "cas" and operation.outcome == "fail" and decided
 
 
 @dataclass(frozen=True)

@@ -31,7 +31,7 @@ def tiles(verdict: VerdictDocument, unequal: int) -> str:
     served = (
         ""
         if verdict.served is None
-        else _tile("Load served", share(verdict.served), "answered; for some of it there was no capacity")
+        else _tile("Load served", share(verdict.served), "the rest was refused for lack of capacity")
     )
     if verdict.parts:
         return served + _tile("Operations", number(total), outcomes)
@@ -39,7 +39,7 @@ def tiles(verdict: VerdictDocument, unequal: int) -> str:
         "Failover",
         milliseconds(verdict.failover_ms),
         verdict.not_stated.get("failover")
-        or "from the last write under the old leader to the first under a later one",
+        or "from the last write under the old leader to the first under the new one",
     )
     unavailability = _tile(
         "Unavailability",
@@ -53,9 +53,9 @@ def tiles(verdict: VerdictDocument, unequal: int) -> str:
             served,
             *([failover] if led and verdict.faults else []),
             *([unavailability] if verdict.faults else []),
-            *([_tile("Leader", *_leader(verdict))] if led else []),
+            *([_tile(verdict.leader_title.capitalize(), *_leader(verdict))] if led else []),
             _tile("Operations", number(total), outcomes),
-            *([_tile("Lost writes", number(lost), "acknowledged, and gone in the end")] if lost else []),
+            *([_tile("Lost writes", number(lost), "acknowledged, but missing at the end")] if lost else []),
         ]
     )
 

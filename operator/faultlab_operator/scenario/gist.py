@@ -1,11 +1,10 @@
 """A run in three sentences, for whoever has ten seconds. Pure."""
 
-from collections.abc import Sequence
 from typing import Final
 
-from faultlab.contract.run import FaultRecord, VerdictDocument
-from faultlab_operator.scenario.times import wall_ns
-from faultlab_operator.scenario.words import duration, names
+from faultlab.contract.run import VerdictDocument
+from faultlab_operator.scenario.prevention import prevention_notes
+from faultlab_operator.scenario.words import names
 
 OUTCOMES: Final = {
     "Pass": "Everything that was expected came true.",
@@ -39,6 +38,8 @@ in any good run is not told."""
 
 def outcome(verdict: VerdictDocument) -> str:
     """The verdict in one sentence, by the checks that it rests on."""
+    if verdict.verdict == "Pass" and (prevented := prevention_notes(verdict.checks)):
+        return " ".join(prevented)
     if verdict.verdict == "Pass" and verdict.parts:
         return f"As expected: {'; '.join(f'{part.name}: {part.expected}' for part in verdict.parts)}."
     wanted = {"Pass": ("pass", 0, "As expected"), "Fail": ("fail", 1, "Not as expected")}.get(verdict.verdict)
@@ -53,32 +54,5 @@ def outcome(verdict: VerdictDocument) -> str:
 
 def gist(verdict: VerdictDocument) -> list[str]:
     """Two sentences at most: what was done to the system, and what came of it."""
-    told = verdict.story[len(verdict.notes) :]
-    met = [member for fault in verdict.faults for member in fault.cut_off]
-    about = [sentence for sentence in told if any(member in sentence for member in met)] or [*told]
-    begin = _cut_off(verdict.faults) or " ".join(about[:1])
-    return [each for each in (begin, _came_of_it(verdict) or " ".join(about[1:2])) if each]
-
-
-def _cut_off(faults: Sequence[FaultRecord]) -> str:
-    """The one fault, where it cuts members off from all others; else empty."""
-    fault = faults[0] if len(faults) == 1 else None
-    if fault is None or not fault.cut_off or fault.injected_at is None or fault.healed_at is None:
-        return ""
-    edges = {(edge.source, edge.target) for edge in fault.cut_edges}
-    both_ways = edges == {(target, source) for source, target in edges}
-    in_two = all((source in fault.cut_off) != (target in fault.cut_off) for source, target in edges)
-    if not edges or not both_ways or not in_two:
-        return ""
-    was = "was" if len(fault.cut_off) == 1 else "were"
-    lasted = duration(wall_ns(fault.healed_at) - wall_ns(fault.injected_at))
-    return f"{names(fault.cut_off)} {was} cut off from the others for {lasted}."
-
-
-def _came_of_it(verdict: VerdictDocument) -> str:
-    before, after, lasted = verdict.leader_before, verdict.leader_after, verdict.unavailability_ms
-    changed = f"{after} took over from {before} as leader" if before and after and before != after else ""
-    if lasted is None:
-        return changed and f"{changed}."
-    pause = f"for up to {lasted:,.0f} ms no write succeeded."
-    return f"{changed}; {pause}" if changed else f"{pause[0].upper()}{pause[1:]}"
+    # Verdicts of earlier releases have no headline.
+    return list(verdict.headline or verdict.story[len(verdict.notes) :][:2])

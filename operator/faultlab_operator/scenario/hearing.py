@@ -26,7 +26,8 @@ class Hearing:
         self.voters = tuple(voters or members)
         self.quorum = len(self.voters) // 2 + 1
         known = frozenset(self.members)
-        self._deaf = {(edge.target, edge.source) for edge in cut if {edge.source, edge.target} <= known}
+        self.edges = tuple(edge for edge in cut if {edge.source, edge.target} <= known)
+        self._deaf = {(edge.target, edge.source) for edge in self.edges}
 
     @property
     def whole(self) -> bool:
@@ -67,11 +68,29 @@ class Hearing:
         return tuple(found)
 
 
-def hearing_under(fault: FaultRecord, record: RunRecord) -> Hearing:
-    """Of the system that the fault touched."""
-    touched = {name for edge in fault.cut_edges for name in (edge.source, edge.target)} | set(fault.cut_off)
-    name = max(record.members, key=lambda system: len(touched & set(record.members[system])), default="")
-    members = record.members.get(name, ())
+def system_hit_by(fault: FaultRecord, record: RunRecord) -> str:
+    """The system with the most members among those that the fault touched."""
+    touched = {name for edge in fault.cut_edges for name in (edge.source, edge.target)}
+    touched |= {*fault.cut_off, *fault.onsets}
+    return max(record.members, key=lambda system: len(touched & set(record.members[system])), default="")
+
+
+def leader_title(record: RunRecord, name: str) -> str:
+    """See `System.leader_title`."""
+    system = SYSTEMS.get(record.kinds_of_systems.get(name, ""))
+    return "leader" if system is None else system.leader_title
+
+
+def hearing_under(fault: FaultRecord, record: RunRecord, others: Sequence[FaultRecord] = ()) -> Hearing:
+    """Of the system that the fault touched, with the cuts of `others` that are active at the same time."""
+    name = system_hit_by(fault, record)
+    cut = [edge for each in (fault, *others) for edge in each.cut_edges]
+    ends = {end for edge in cut for end in (edge.source, edge.target)}
+    # A member that left later in the run was still on one side of the partition.
+    members = (
+        *record.members.get(name, ()),
+        *(each for each in record.passing.get(name, ()) if each in ends),
+    )
     system = SYSTEMS.get(record.kinds_of_systems.get(name, ""))
     voters = None if system is None else system.voters(members, record.settings_of(name))
-    return Hearing(members, fault.cut_edges, voters)
+    return Hearing(members, cut, voters)

@@ -34,7 +34,7 @@ def how_they_were_lost(gone: Sequence[Operation], reigns: Sequence[Reign]) -> It
         f"{member} had acknowledged {whose}, and the others followed {rival.leader} from "
         f"{seconds(rival.start_ns)} on."
     )
-    yield f"In the end what {rival.leader} had was what counted, and what only {member} had was dropped."
+    yield f"In the end the data of {rival.leader} won, and writes that only {member} had were dropped."
 
 
 def who_read_late(stale: Sequence[StaleRead]) -> Iterator[str]:
@@ -42,9 +42,9 @@ def who_read_late(stale: Sequence[StaleRead]) -> Iterator[str]:
     if not stale:
         return
     answered = Counter(found.read.last_member for found in stale if found.read.last_member is not None)
-    whom = f" from {names([member for member, _ in answered.most_common(3)])}" if answered else ""
+    whom = f" from {names([member for member, _ in sorted(answered.items())])}" if answered else ""
     late = duration(latest(stale))
-    yield f"{counted(len(stale), 'read')}{whom} returned something out of date, by up to {late}."
+    yield f"{counted(len(stale), 'read')}{whom} returned a value that was out of date by up to {late}."
 
 
 def latest(stale: Sequence[StaleRead]) -> int:

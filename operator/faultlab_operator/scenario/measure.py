@@ -29,6 +29,10 @@ class Window:
         return self.start_ns <= time_ns < self.end_ns
 
     @property
+    def length_ns(self) -> int:
+        return self.end_ns - self.start_ns
+
+    @property
     def seconds(self) -> float:
         return (self.end_ns - self.start_ns) / NS_PER_S
 

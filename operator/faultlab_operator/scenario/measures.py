@@ -25,6 +25,8 @@ class Measured:
     """Without acknowledged writes that are gone: they helped nobody."""
     leaders: bool
     """Whether anybody was elected."""
+    own_failover: tuple[float | None, str] | None = None
+    """See `Account.failover`: the terms of different leaders cannot be compared."""
 
 
 class Definition(NamedTuple):
@@ -53,6 +55,8 @@ def take_all(run: Measured, windows: Sequence[FaultWindow], steady: Window) -> d
 
 def _failover(run: Measured, fault: FaultWindow) -> Measure:
     """Where nobody could be elected while the fault stood, nobody took over: that outage is no failover."""
+    if run.own_failover is not None:
+        return Measure(*run.own_failover)
     cut = next(record for record in run.record.faults if record.name == fault.name)
     if not run.leaders:
         return Measure(None, "nobody was elected leader in this run")

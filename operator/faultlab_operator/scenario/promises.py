@@ -13,7 +13,7 @@ import msgspec
 
 from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab.history.events import Event
-from faultlab_operator.scenario.measure import Window
+from faultlab_operator.scenario.counting import FaultWindow
 from faultlab_operator.scenario.record import RunRecord
 from faultlab_operator.scenario.recorded import RecordedRun
 from faultlab_operator.systems import SYSTEMS
@@ -94,12 +94,12 @@ class Stated(NamedTuple):
     said: str
 
 
-def accounts(run: RecordedRun, faults: Sequence[Window]) -> list[Account]:
-    """What the run's systems themselves have to say of it."""
-    return [system.account(own) for _, system, own in _systems(run, faults)]
+def accounts(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, Account]:
+    """What the run's systems themselves have to say of it, by system."""
+    return {name: system.account(own) for name, system, own in _systems(run, faults)}
 
 
-def numbers(run: RecordedRun, faults: Sequence[Window]) -> dict[str, list[Stated]]:
+def numbers(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, list[Stated]]:
     """What the run's systems themselves have measured, by its name."""
     found: dict[str, list[Stated]] = {}
     for name, system, own in _systems(run, faults):
@@ -108,8 +108,9 @@ def numbers(run: RecordedRun, faults: Sequence[Window]) -> dict[str, list[Stated
     return found
 
 
-def _systems(run: RecordedRun, faults: Sequence[Window]) -> Iterator[tuple[str, System[Any], SystemRun]]:
+def _systems(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterator[tuple[str, System[Any], SystemRun]]:
     record, said = run.record, _by_member(run.events)
+    targets = {fault.name: tuple(fault.onsets) if fault.action else fault.cut_off for fault in record.faults}
     for name, kind in record.kinds_of_systems.items():
         system = SYSTEMS.get(kind)
         if system is None:
@@ -118,9 +119,10 @@ def _systems(run: RecordedRun, faults: Sequence[Window]) -> Iterator[tuple[str, 
             record.settings_of(name),
             _parts(record, name, system),
             record.spec.get("expect") or (),
-            [(window.start_ns, window.end_ns) for window in faults],
+            [(fault.window.start_ns, fault.window.end_ns) for fault in faults],
             _of_system(record, name, said),
             run.operations,
+            [targets[fault.name] for fault in faults],
         )
         yield name, system, own
 

@@ -10,13 +10,11 @@ from typing import Final
 
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.api import Scenario
-from faultlab_operator.render.loadtest import load_pod_name
 from faultlab_operator.scenario.changing import changes_of
-from faultlab_operator.scenario.hearing import Hearing
 from faultlab_operator.scenario.machine import Progress
-from faultlab_operator.scenario.manifests import load_name
 from faultlab_operator.scenario.recorder import Recorder
 from faultlab_operator.scenario.times import parse_time
+from faultlab_operator.scenario.topology import describe_links
 from faultlab_operator.scenario.world import FaultSeen, Observation
 
 SLOW_TO_START: Final = timedelta(seconds=8)
@@ -44,7 +42,7 @@ def tell(
             said = f"still waiting for {system.name}: {each.message}"
             recorder.tell_once("scenario", "NotReadyYet", said, now, subject=str(system))
     for fault in seen.faults.values():
-        _tell_fault(recorder, fault, load_pod_name(load_name(scenario)), now)
+        record_fault(recorder, fault, now)
     if status is not None and status.phase != "starting":
         known = {"running": "LoadStarted", "finishing": "LoadFinishing", "finished": "LoadFinished"}
         if status.phase in known:
@@ -59,7 +57,7 @@ def _tell_changes(recorder: Recorder, scenario: Scenario, seen: Observation, now
         given = next((s.changed for key, s in seen.systems.items() if (key.kind, key.name) == system), 0)
         for number, change in enumerate(changes[:given], 1):
             what = json.dumps(change.spec.wire())
-            said = f"{system.name} is to become another: {what}"
+            said = f"{system.name} is being changed: {what}"
             recorder.tell_once(
                 "scenario", "SystemChanged", said, now, subject=f"{system.name}, change {number}"
             )
@@ -70,36 +68,40 @@ def _waits_long(progress: Progress, now: str) -> bool:
     return progress.phase == "Healthy" and since is not None and parse_time(now) - since > SLOW_TO_START
 
 
-def _tell_fault(recorder: Recorder, fault: FaultSeen, clients: str, now: str) -> None:
+def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
     record = fault.record
-    chose, does, proven = f"is to begin: it {record.does}", record.does, f"that {record.name} {record.does}"
-    if record.cut_edges:
-        sides = _sides(record, clients)
-        chose = f"chose {', '.join(record.cut_off) or 'all members'}"
-        does = f"cuts off {sides} ({len(record.cut_edges)} one-way edges)"
-        proven = f"the cut of {sides}"
+    does = f"drops {describe_links(record.cut_edges)}" if record.cut_edges else record.does
+    # A fault that waits for a write has no final onset until it has hit all its targets.
+    waiting = record.when and not (record.observed_at or record.healed_at)
     for type_, moment, said in (
-        ("Selected", fault.selected_at, f"{record.name} {chose}"),
-        ("Injected", record.injected_at, f"{record.name} {does}"),
-        ("EffectObserved", record.observed_at, f"probes prove {proven}"),
+        ("Selected", fault.selected_at, f"{record.name} is about to begin: it {does}"),
+        ("Injected", None if waiting else record.onset, f"{record.name} {does}"),
+        ("EffectObserved", record.observed_at, f"probes confirm that {record.name} has taken effect"),
         ("Healed", record.healed_at, f"{record.name} healed"),
-        ("HealVerified", record.heal_verified_at, f"probes prove that {record.name} is healed"),
+        ("HealVerified", record.heal_verified_at, f"probes confirm that {record.name} has healed"),
     ):
         if moment is not None:
             recorder.add("fault", type_, said, moment, subject=record.name, detail=_edges(type_, record))
+    _tell_impact(recorder, record, now)
     if fault.interrupted:
         recorder.tell_once("fault", "Interrupted", fault.interrupted, now, subject=record.name)
     if fault.refused:
         recorder.tell_once("fault", "Refused", fault.refused, now, subject=record.name)
 
 
-def _sides(record: FaultRecord, clients: str) -> str:
-    """Who is cut off; where the members fall into more than two groups, all of them."""
-    ends = dict.fromkeys(name for edge in record.cut_edges for name in (edge.source, edge.target))
-    groups = Hearing(sorted(name for name in ends if name != clients), record.cut_edges).groups() or ()
-    if len(groups) > 2:
-        return f"{len(groups)} groups from each other: {' | '.join(', '.join(group) for group in groups)}"
-    return ", ".join(record.cut_off) or "members from each other"
+def _tell_impact(recorder: Recorder, record: FaultRecord, now: str) -> None:
+    if record.injected_at is not None and not record.cut_edges:
+        for member, onset in record.onsets.items():
+            said = f"{record.name} hits {member}"
+            recorder.add(
+                "fault", "MemberHit", said, onset, weight="detail", subject=record.name, detail=member
+            )
+    for pod, count in record.restarts.items():
+        for number in range(1, count + 1):
+            said = f"a container of {pod} was restarted during {record.name}"
+            recorder.tell_once(
+                "fault", "Restarted", said, now, subject=f"{record.name}, {pod}, restart {number}"
+            )
 
 
 def _edges(type_: str, record: FaultRecord) -> str | None:

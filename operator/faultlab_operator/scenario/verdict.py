@@ -23,6 +23,7 @@ from faultlab_operator.scenario.counting import (
 )
 from faultlab_operator.scenario.expectations import Findings, check_expectations, is_proof
 from faultlab_operator.scenario.gaps import first_gap_ns
+from faultlab_operator.scenario.hearing import leader_title
 from faultlab_operator.scenario.linearizability import Checker, HistoryChecks
 from faultlab_operator.scenario.managing import what_was_managed
 from faultlab_operator.scenario.measures import Measured, take_all
@@ -47,8 +48,10 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
     elections = _elections(record, run.events)
     answers = Answers(run, [fault.window for fault in windows])
     lasting = [each for each in run.operations if each.index not in run.gone]
-    measures = take_all(Measured(record, lasting, bool(elections)), windows, steady)
-    injected_ns = min((wall_ns(f.injected_at) for f in record.faults if f.injected_at), default=None)
+    by_system = accounts(run, windows)
+    own_failover = by_system[record.under_load].failover if record.under_load in by_system else None
+    measures = take_all(Measured(record, lasting, bool(elections), own_failover), windows, steady)
+    injected_ns = min((wall_ns(f.onset) for f in record.faults if f.onset), default=None)
     history = HistoryChecks(
         run.history, record.weak_reads, checker, deadline, first_gap_ns(record, run.history)
     )
@@ -57,7 +60,7 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
         answers=answers,
         promises=check_promises(record, run.events, run.history, history.ask_of),
         measures=measures,
-        numbers=numbers(run, [fault.window for fault in windows]),
+        numbers=numbers(run, windows),
         injected_ns=injected_ns,
         leader_before=_leader_at(elections, injected_ns),
         elections=elections,
@@ -69,7 +72,8 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
         if record.has_load
         else ()
     )
-    told = accounts(run, [fault.window for fault in windows])
+    told = list(by_system.values())
+    story = tell(run, lasting, answers.losses(), told)
     verdict, reasons = decide(checks, not_counting)
     if verdict == "Inconclusive" and failed_to_start(record):
         reasons = not_counting
@@ -94,11 +98,9 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
         ended_at=format_time(datetime.now(UTC)),
         versions=record.versions,
         settings=record.spec,
-        story=(
-            *notes,
-            *tell(run, lasting, answers.losses()),
-            *(sentence for each in told for sentence in each.story),
-        ),
+        story=(*notes, *story.sentences),
+        headline=story.headline,
+        leader_title=leader_title(record, record.under_load),
         parts=tuple(part for each in told for part in each.parts),
         notes=notes,
         lost_writes=len(run.gone) + run.kept.uncounted,

@@ -10,6 +10,15 @@ def names(some: Sequence[str]) -> str:
     return some[0] if len(some) == 1 else f"{', '.join(some[:-1])} and {some[-1]}"
 
 
+def was(some: Sequence[str]) -> str:
+    """`demo-0 was`, `demo-0 and demo-1 were`."""
+    return f"{names(some)} {'was' if len(some) == 1 else 'were'}"
+
+
+def times(count: int) -> str:
+    return "once" if count == 1 else f"{count:,} times"
+
+
 def seconds(time_ns: int) -> str:
     """A moment on the history's clock."""
     return f"{time_ns / NS_PER_S:.1f} s"

@@ -1,6 +1,6 @@
 """What the operator's general rooms ask of a system: all that they know of one."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
 
 from faultlab.contract.member import PeerAddress
@@ -77,6 +77,8 @@ class SystemRun(NamedTuple):
     """Of its members."""
     operations: Sequence[Operation]
     """Of the run's history, in the order of their beginning."""
+    targets: Sequence[Collection[str]] = ()
+    """For each of `faults`, the members that it cut off, paused or killed."""
 
 
 class MembersMeasure(NamedTuple):
@@ -112,7 +114,9 @@ class Account(NamedTuple):
     timed: tuple[Sentence, ...] = ()
     """Merged by time with the sentences about faults and leaders."""
     headline: tuple[str, ...] = ()
-    """What matters most, in one or two sentences. A single one follows the sentence about the first fault."""
+    """What matters most, in one or two sentences. A single one follows the sentence about the fault."""
+    failover: tuple[float | None, str] | None = None
+    """With many leaders: the failover in ms (None if there was none), and how it was measured."""
 
 
 class System(NamedTuple, Generic[ResourceT]):
@@ -164,3 +168,5 @@ class System(NamedTuple, Generic[ResourceT]):
     members say. Pure."""
     showed: Callable[[str, int, RunEvent], Holds | Spread | None] = lambda *_: None
     """The same of a past run, as far as an event of a member tells it."""
+    leader_title: str = "leader"
+    """What sentences call the member that reports `LeaderElected`, if it does not lead the whole system."""

@@ -9,7 +9,7 @@ from typing import Any
 Json = dict[str, Any]
 
 
-@dataclass
+@dataclass(eq=False)
 class Call:
     """An invocation and its completion, as the history has them."""
 
@@ -25,6 +25,11 @@ class Call:
     def end(self) -> int:
         """When the client had an answer or gave up; `start` if the history ends before that."""
         return self.completion["time"] if self.completion else self.start
+
+    @property
+    def latest_end(self) -> int:
+        """`end`, allowing for the uncertainty of its clock."""
+        return self.end + int((self.completion or {}).get("uncertaintyNs", 0))
 
     @property
     def outcome(self) -> str:

@@ -5,13 +5,14 @@ from collections.abc import Callable, Iterable
 
 from .files import Run
 
-Recount = Callable[[Run, re.Match[str]], Iterable[tuple[object, ...]]]
+Values = Iterable[tuple[object, ...]]
+Recount = Callable[[Run, re.Match[str]], Values]
 
 PLACEHOLDERS = {
     "<time>": r"(-?\d[\d,.]* m?s)\b",
     "<n>": r"(?<![\w.,-])(\d(?:[\d,.]*\d)?)",
-    "<name>": r"([\w-]+-\d+)",
-    "<names>": r"([\w-]+-\d+(?:(?:, | and )[\w-]+-\d+)*)",
+    "<name>": r"(\w+-[\w-]+)",
+    "<names>": r"(\w+-[\w-]+(?:(?:, | and )\w+-[\w-]+)*)",
 }
 NAME_OR_NUMBER = re.compile(r"[A-Za-z][\w-]*|(\d+)")
 """Digits within a name (`demo-3`, `p99`) are no number."""

@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 import msgspec
 import pytest
 
-from faultlab.contract.run import CheckRecord, CutEdge, FaultRecord, OperationCounts, VerdictDocument
+from faultlab.contract.run import CheckRecord, FaultRecord, OperationCounts, VerdictDocument
 from faultlab_cli import job_summary, junit
 from faultlab_cli.ci import JOB_SUMMARY, Papers
 from faultlab_cli.errors import CliError
@@ -96,27 +96,11 @@ def test_long_evidence_is_cut_and_says_where_the_rest_is() -> None:
 
 
 def test_two_sentences_say_what_was_done_and_what_came_of_it() -> None:
-    assert gist(verdict()) == [
-        "At 5 s demo-0 was cut off.",
-        "demo-1 took over from demo-0 as leader; for up to 1,234 ms no write succeeded.",
-    ]
-    no_leaders = verdict(leader_before=None, leader_after=None, unavailability_ms=None, faults=())
-    assert gist(no_leaders) == ["demo was there before.", "At 5 s demo-0 was cut off."]
-    assert gist(verdict(story=(), notes=(), unavailability_ms=None)) == [
-        "demo-1 took over from demo-0 as leader."
-    ]
+    assert gist(verdict(headline=("Done.", "Result."))) == ["Done.", "Result."]
 
 
-def test_a_cut_from_all_others_is_told_without_their_names() -> None:
-    moments = ("2026-01-01T10:00:05Z", None, "2026-01-01T10:00:15Z", None)
-    ways = (("demo-0", "demo-1"), ("demo-1", "demo-0"))
-    for edges, told in (
-        (ways, "demo-0 was cut off from the others for 10.0 s."),
-        (ways[:1], "At 5 s demo-0 was cut off."),
-        ((*ways, ("demo-1", "demo-2"), ("demo-2", "demo-1")), "At 5 s demo-0 was cut off."),
-    ):
-        cut = FaultRecord("f", "K", *moments, ("demo-0",), tuple(CutEdge(*edge) for edge in edges))
-        assert gist(verdict(faults=(cut,)))[0] == told
+def test_a_verdict_without_a_headline_is_summed_up_by_the_start_of_its_story() -> None:
+    assert gist(verdict()) == ["demo was there before.", "At 5 s demo-0 was cut off."]
 
 
 def test_the_summary_has_verdict_checks_and_what_kept_the_run_from_counting() -> None:

@@ -28,17 +28,24 @@ def edges(*groups: tuple[str, ...]) -> tuple[CutEdge, ...]:
 
 
 def test_a_takeover_is_told_with_who_led_and_how_long_writes_stopped(tmp_path: Path) -> None:
-    story = judged(sample(), tmp_path).story
-    assert story[:4] == (
+    verdict = judged(sample(), tmp_path)
+    assert verdict.story == (
         "At 10.0 s demo-0 and demo-1 were cut off from demo-2, demo-3 and demo-4 for 10.0 s.",
-        "demo-0 led until then. It could talk to 2 of the 5 members, itself included, "
-        "and every decision takes 3.",
-        "demo-2 was elected leader 640 ms after the cut by the 3 members that could talk to it.",
-        "demo-0 noticed after 900 ms that it had lost the majority, and stopped leading.",
+        "The leader demo-0 could reach 2 of the 5 members, counting itself; "
+        "every decision needs a majority of 3.",
+        "No write succeeded for 704 ms (from 10.0 s to 10.7 s).",
+        "demo-2 took over from demo-0 as leader 640 ms after the fault began. "
+        "demo-2 could reach 3 of the 5 members, counting itself.",
+        "demo-0 stepped down 900 ms after the fault began.",
+        "During the fault, 80 of 80 operations sent to demo-0 and demo-1 failed or got no answer, "
+        "compared with 12 of 2,400 sent to demo-2, demo-3 and demo-4.",
+        "demo-2 was the leader at the end.",
     )
-    assert any(said.startswith("No write succeeded for 7") and "until demo-2 led" in said for said in story)
-    assert "Clients of demo-0 and demo-1 got no write through before the heal." in story
-    assert story[-1] == "demo-2 leads at the end."
+    assert verdict.headline == (
+        verdict.story[0],
+        "demo-2 took over from demo-0 as leader 640 ms after the fault began; "
+        "no write succeeded for 704 ms (from 10.0 s to 10.7 s).",
+    )
 
 
 def test_three_groups_without_a_majority_are_an_outage_and_no_failover(tmp_path: Path) -> None:
@@ -55,11 +62,11 @@ def test_three_groups_without_a_majority_are_an_outage_and_no_failover(tmp_path:
     made.say("LeaderElected", HEALED_AT + 40 * MS, subject="demo-3", term=4, incarnation="a")
     verdict = judged(made, tmp_path)
     story = "\n".join(verdict.story)
-    assert "fell into 3 groups for 10.0 s: demo-0 and demo-1; demo-2 and demo-3; demo-4 alone." in story
-    assert "No group had 3 of the 5 members" in story
-    assert "Nobody was elected before the heal." in story
-    assert "until after the heal" in story
-    assert "demo-3 was elected leader 40 ms after the heal." in story
+    assert "split into 3 groups for 10.0 s: demo-0 and demo-1; demo-2 and demo-3; demo-4 alone." in story
+    assert "No member could reach enough of the others" in story
+    assert "No new leader was elected before the fault ended." in story
+    assert "No write succeeded for 10.0 s (from 10.0 s to 20.0 s)." in story
+    assert "demo-3 became leader 40 ms after the fault ended." in story
     assert verdict.failover_ms is None
     failover = next(check for check in verdict.checks if check.name == "failover")
     assert failover.result == "fail"
@@ -77,11 +84,12 @@ def test_a_healthy_leader_that_is_deposed_after_the_heal_is_told(tmp_path: Path)
     made.say("RoleChanged", HEALED_AT + MS, subject="demo-0", term=9, role="follower", incarnation="a")
     made.say("LeaderElected", HEALED_AT + 800 * MS, subject="demo-0", term=10, incarnation="a")
     story = "\n".join(judged(made, tmp_path).story)
-    assert "demo-0 led on: it could talk to 4 of the 5 members" in story
-    assert "demo-0 had led without trouble, and had to stop after the heal: demo-4 had called for" in story
-    assert "came back with a later term (9)" in story
+    assert "demo-0 could reach 4 of the 5 members" in story
+    assert "demo-0 remained leader." in story
+    assert "demo-0 still had a majority, but had to step down after the fault ended: demo-4 had" in story
+    assert "came back with a higher term (9)" in story
     assert "preVote: true prevents that" in story
-    assert "demo-0 was elected leader again 800 ms after the heal." in story
+    assert "demo-0 became leader again 800 ms after the fault ended." in story
 
 
 def test_groups_are_only_told_where_the_cut_makes_some() -> None:
@@ -103,18 +111,17 @@ def test_a_split_brain_is_told_to_somebody_who_knows_no_redis(tmp_path: Path) ->
     verdict = judged(split_brain(), tmp_path)
     assert (verdict.verdict, verdict.leader_before, verdict.leader_after) == ("Pass", "redis-0", "redis-1")
     assert verdict.story == (
-        "redis was there before this run, and was left standing after it.",
+        "redis was there before this run, and stayed afterwards.",
         "At 10.0 s redis-0 was cut off from redis-1 and redis-2 for 10.0 s.",
-        "redis-0 led until then, and could talk to no other member.",
-        "redis-1 was made leader 2.0 s after the cut.",
-        "redis-0 led on beside it: for 18.0 s there were two leaders, until 30.0 s.",
-        "For 2.0 s (from 10.0 s to 12.0 s) no write succeeded that is still there, until redis-1 led.",
-        "Once the network was healed, redis-0 learnt within 10.0 s that redis-1 leads.",
+        "Apart from writes that were lost later, none succeeded for 2.0 s (from 10.0 s to 12.0 s).",
+        "redis-1 took over from redis-0 as leader 2.0 s after the fault began.",
+        "There were now two leaders: redis-0 did not step down until 30.0 s.",
+        "Within 10.0 s of the fault's end, redis-0 learned that redis-1 was the leader.",
         "1,400 acknowledged writes are gone: from 10.0 s to 30.0 s, "
         "400 of them after the network was healed.",
         "redis-0 had acknowledged all of them, and the others followed redis-1 from 12.0 s on.",
-        "In the end what redis-1 had was what counted, and what only redis-0 had was dropped.",
-        "redis-1 leads at the end.",
+        "In the end the data of redis-1 won, and writes that only redis-0 had were dropped.",
+        "redis-1 was the leader at the end.",
     )
     # Writes that are gone are no writes: nobody was served who still has something of it.
     assert verdict.failover_ms == pytest.approx(2000, abs=10)
@@ -141,7 +148,8 @@ def test_where_nobody_is_elected_the_votes_of_each_side_are_told(tmp_path: Path)
     made.events = []
     verdict = judged(made, tmp_path)
     assert (
-        verdict.story[1] == "Those cut off had 1 of the 3 votes and the others 2, and every decision takes 2."
+        verdict.story[1] == "Of the 3 votes, there were 1 on the side of group-proposer-0 and "
+        "2 on the side of group-proposer-1; every decision needs a majority of 2."
     )
     assert verdict.failover_ms is None
     assert verdict.not_stated["failover"] == "nobody was elected leader in this run"
@@ -165,7 +173,7 @@ def test_who_leads_for_a_moment_only_is_no_part_of_the_story(tmp_path: Path) -> 
     ]
     verdict = judged(made, tmp_path)
     assert (verdict.verdict, verdict.leader_before, verdict.terms) == ("Pass", None, ())
-    assert not any("led" in said or "leader" in said for said in verdict.story)
+    assert not any(" led" in said or "leader" in said for said in verdict.story)
 
 
 def test_a_leader_that_stood_still_is_told_without_a_network(tmp_path: Path) -> None:
@@ -176,10 +184,10 @@ def test_a_leader_that_stood_still_is_told_without_a_network(tmp_path: Path) -> 
     made.change(faults=(fault,))
     story = judged(made, tmp_path).story
     assert story[:4] == (
-        "At 10.0 s a fault began that stops demo-0, for 10.0 s.",
-        "demo-0 led until then.",
-        "demo-2 was elected leader 640 ms later.",
-        "demo-0 took itself for the leader until 10.9 s.",
+        "At 10.0 s a fault began that stops demo-0; it lasted for 10.0 s.",
+        "No write succeeded for 704 ms (from 10.0 s to 10.7 s).",
+        "demo-2 took over from demo-0 as leader 640 ms after the fault began.",
+        "demo-0 did not step down until 10.9 s.",
     )
     assert not any("network" in said for said in story)
 
@@ -194,4 +202,4 @@ def test_a_fault_lasts_on_while_the_next_one_begins(tmp_path: Path) -> None:
     made.change(faults=(cut, msgspec.structs.replace(other, injected_at=meanwhile, observed_at=meanwhile)))
     story = judged(made, tmp_path).story
     assert story[0].endswith("from demo-2, demo-3 and demo-4 for 10.0 s.")
-    assert "At 15.0 s a fault began that stops demo-4, for 5.0 s." in story
+    assert "At 15.0 s a fault began that stops demo-4; it lasted for 5.0 s." in story

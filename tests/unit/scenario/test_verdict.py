@@ -201,7 +201,7 @@ def test_stale_reads_where_no_more_is_promised_are_a_pass(tmp_path: Path, by: st
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Pass"
     assert f"judged by what reads: {setting} promises" in verdict.checks[0].message
-    assert "1 read returned something out of date, by up to 999 ms." in verdict.story
+    assert "1 read returned a value that was out of date by up to 999 ms." in verdict.story
 
 
 def test_a_made_up_value_fails_even_where_reads_may_be_stale(tmp_path: Path) -> None:

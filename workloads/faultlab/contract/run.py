@@ -30,8 +30,8 @@ class RunEvent(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     """RFC 3339, UTC, with microseconds."""
     source: Literal["member", "fault", "scenario", "load"]
     type: str
-    """A member's event type (`LeaderElected`, ...); for faults `Selected`, `Injected`,
-    `EffectObserved`, `Healed`, `HealVerified`, `Interrupted`, `Refused`; for a scenario
+    """A member's event type (`LeaderElected`, ...); for faults `Selected`, `Injected`, `MemberHit`,
+    `EffectObserved`, `Restarted`, `Healed`, `HealVerified`, `Interrupted`, `Refused`; for a scenario
     `PhaseChanged`, `Verdict`, ..."""
     message: str
     """One line that a person understands without the rest."""
@@ -261,6 +261,8 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
     """The same in numbers."""
     headline: tuple[str, ...] = ()
     """The two sentences to read first: what was done, and what came of it. Empty in earlier releases."""
+    leader_title: str = "leader"
+    """What `leader_before` and `leader_after` are: `directory leader` in a ShardedStore."""
 
 
 class Headline(msgspec.Struct, frozen=True, rename="camel"):

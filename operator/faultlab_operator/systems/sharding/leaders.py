@@ -1,0 +1,107 @@
+"""Which shard owned a key and which node led it at any moment of a run, from the nodes' events. Pure."""
+
+from functools import cached_property
+from typing import NamedTuple
+
+import msgspec
+
+from faultlab.contract.sharding import Handover, LoadPicture
+from faultlab.history.operations import Operation
+from faultlab.sharding.placement.space import Space
+from faultlab_operator.systems.contract import SystemRun
+
+
+class Leader(NamedTuple):
+    node: str
+    group: int | None
+    """The Raft group that holds the shard. A move gives it a new one. None if known from samples only."""
+    since_ns: int
+
+
+class ShardHistory:
+    """Times are nanoseconds on the history's clock."""
+
+    def __init__(self, run: SystemRun) -> None:
+        self._run = run
+        self._events = sorted(
+            ((event.time_ns, event) for event in run.events if event.time_ns is not None),
+            key=lambda pair: pair[0],
+        )
+        self._handovers: dict[Handover, int] = {}
+        self._elections: dict[str, list[tuple[int, int, str]]] = {}
+        for time_ns, event in self._events:
+            if event.type == "Took" and event.detail:
+                # A new leader may report its predecessor's handover again.
+                self._handovers.setdefault(msgspec.json.decode(event.detail, type=Handover), time_ns)
+            elif event.type == "ShardLed" and event.detail and event.subject:
+                self._elections.setdefault(event.detail, []).append((event.term or 0, time_ns, event.subject))
+
+    def shards_at(self, time_ns: int) -> list[int]:
+        """Those that own keys: a shard that was merged into another does not."""
+        taken = self._taken(time_ns)
+        borders = {border or "" for handover in taken for piece in handover.places for border in piece}
+        owners = {shard for border in borders if (shard := _owner(taken, border))}
+        return sorted(owners | (self._sampled(time_ns).keys() - {handover.shard for handover in taken}))
+
+    def leader(self, shard: int, time_ns: int) -> Leader | None:
+        """The node elected last; None if the events do not show it."""
+        group = next((each.group for each in self._taken(time_ns) if each.shard == shard), None)
+        elections = [each for each in self._elections.get(f"group {group}", ()) if each[1] <= time_ns]
+        if group is None or not elections:
+            sampled = self._sampled(time_ns).get(shard)
+            return Leader(sampled, None, time_ns) if sampled else None
+        _, since_ns, node = max(elections)
+        return Leader(node, group, since_ns)
+
+    def successor(self, shard: int, old: Leader, start_ns: int, end_ns: int) -> Leader | None:
+        """The first other node to lead the shard in that time, through an election or a move."""
+        for time_ns, event in self._events:
+            if start_ns < time_ns <= end_ns and event.type in ("ShardLed", "Took", "LoadSeen"):
+                new = self.leader(shard, time_ns)
+                if new is not None and new.node != old.node:
+                    return new._replace(since_ns=time_ns)
+        return None
+
+    def writes(self, shard: int, time_ns: int) -> list[Operation]:
+        """All writes of the run to the keys that the shard owned at that time."""
+        taken = self._taken(time_ns)
+        own = [
+            op for place, ops in self._writes_by_place.items() if _owner(taken, place) == shard for op in ops
+        ]
+        return sorted(own, key=lambda op: op.start)
+
+    def _taken(self, time_ns: int) -> list[Handover]:
+        """The latest first."""
+        return [handover for handover, at_ns in reversed(self._handovers.items()) if at_ns <= time_ns]
+
+    @cached_property
+    def _writes_by_place(self) -> dict[str, list[Operation]]:
+        if any(e.type == "CureApplied" and e.detail in ("scatter", "subShard") for e in self._run.events):
+            return {}  # These store a key under other names, so the key no longer identifies its shard.
+        partitioning = self._run.settings.get("partitioning") or {}
+        space = Space(
+            "keys" if partitioning.get("type") == "range" else "slots",
+            partitioning.get("hashFunction") or "crc16",
+        )
+        found: dict[str, list[Operation]] = {}
+        for op in self._run.operations:
+            if op.is_write and op.key is not None:
+                found.setdefault(space.place(op.key.encode()).hex(), []).append(op)
+        return found
+
+    def _sampled(self, time_ns: int) -> dict[int, str]:
+        """Leaders as the directory reports them once a second. Of a store that is older than the run nothing
+        else is known, because its earlier events are not recorded."""
+        for at_ns, event in reversed(self._events):
+            if at_ns <= time_ns and event.type == "LoadSeen" and event.detail:
+                led = msgspec.json.decode(event.detail, type=LoadPicture).led
+                return {int(name.removeprefix("shard ")): node for name, node in led.items()}
+        return {}
+
+
+def _owner(latest_first: list[Handover], place: str) -> int | None:
+    """Places are in hex, which sorts as their bytes do."""
+    for handover in latest_first:
+        if any(start <= place and (end is None or place < end) for start, end in handover.places):
+            return handover.shard
+    return None

@@ -1,0 +1,45 @@
+"""A sharded store's part of a run's story: failovers, decisions about hot spots, and moves. Pure."""
+
+from typing import Final
+
+from faultlab_operator.scenario.times import NS_PER_MS
+from faultlab_operator.scenario.words import counted, seconds, times
+from faultlab_operator.systems.contract import Account, Sentence, SystemRun
+from faultlab_operator.systems.sharding.failover import failovers, sentences, summary
+from faultlab_operator.systems.sharding.heat import in_words, under_load
+
+MAX_DECISIONS: Final = 12
+"""Further ones are only counted."""
+DECISIONS: Final = ("CureApplied", "CureRefused", "CureEnded", "MoveCancelled")
+"""Each says what was hot, and why this was done."""
+DIRECTORY: Final = (
+    "Each shard has its own leader; the directory leader keeps the map of shards and directs moves."
+)
+
+
+def story(run: SystemRun) -> Account:
+    """An account with sentences and the failover only."""
+    events = under_load(run).events
+    decisions = [event for event in events if event.type in DECISIONS]
+    decisions = decisions or [event for event in events if event.type == "HotSpotFound"]
+    decided = sorted(
+        Sentence(event.time_ns, f"At {seconds(event.time_ns)}: {in_words(event).rstrip('.')}.")
+        for event in decisions
+        if event.time_ns is not None
+    )
+    totals = []
+    if moved := len({event.index for event in run.events if event.type == "MoveDone"}):
+        totals.append(f"Keys moved from one group of nodes to another {times(moved)}.")
+    if len(decided) > MAX_DECISIONS:
+        totals.append(f"The run's events list {counted(len(decided) - MAX_DECISIONS, 'more decision')}.")
+    found = failovers(run) if run.faults else []
+    headline = [summary(found)] if found else [first.text for first in decided[:1] if not run.faults]
+    slowest_ns = max((each.gap_ns for each in found if each.new), default=0)
+    return Account(
+        timed=(*sentences(found), *decided[:MAX_DECISIONS]),
+        story=(*totals, DIRECTORY),
+        headline=tuple(headline),
+        failover=(slowest_ns / NS_PER_MS, "the longest gap between writes to a shard that changed its leader")
+        if slowest_ns
+        else (None, "no shard was seen to change its leader while clients wrote to it"),
+    )

@@ -1,0 +1,81 @@
+"""Gaps between writes, failures on each side of a fault, and the load that the machine managed."""
+
+import re
+from statistics import median
+
+from .data import without_lost
+from .faults import periods
+from .files import Call, Run
+from .rules import Values, length, listed, moment, rule
+
+SECOND = 10**9
+
+
+def longest_gap(calls: list[Call], start: int, end: int) -> tuple[int, int]:
+    """The longest time between successful writes that overlaps this one."""
+    writes = [call for call in calls if call.is_write]
+    longest, previous = (0, 0), writes[0].start
+    for now in [*sorted(write.end for write in writes if write.outcome == "ok"), writes[-1].start]:
+        if now > start and previous < end and now - previous > longest[1] - longest[0]:
+            longest = previous, now
+        previous = now
+    return longest
+
+
+@rule(r"([Nn]o write|lost later, none) succeeded for <time> \(from <time> to <time>\)")
+def outage(run: Run, said: re.Match[str]) -> Values:
+    calls = without_lost(run) if "lost" in said[1] else run.calls
+    following = [*(fault.start for fault in run.faults[1:]), run.end]
+    for period, until in zip(periods(run), following, strict=True):
+        for start, end in ((period.start, period.end), (period.end, until)):
+            first, last = longest_gap(calls, start, end)
+            yield said[1], length(last - first), moment(first), moment(last)
+
+
+@rule(r"kept succeeding: the longest gap between two( that were not lost)? was <time>")
+def no_outage(run: Run, said: re.Match[str]) -> Values:
+    for period in periods(run):
+        first, last = longest_gap(without_lost(run) if said[1] else run.calls, period.start, period.end)
+        yield said[1], length(last - first)
+
+
+@rule(r"<n> of <n> (?:operations? )?sent to <names>")
+def side(run: Run, said: re.Match[str]) -> Values:
+    members = listed(said[3])
+    for period in periods(run):
+        sent = [
+            call for call in run.calls if period.start <= call.start < period.end and call.member in members
+        ]
+        yield sum(not _served(call) for call in sent), len(sent), said[3]
+
+
+def _served(call: Call) -> bool:
+    """A cas that finds another value has been served, although the history calls it failed."""
+    answer = call.completion or {}
+    compared = "term" in answer or answer.get("error") == "the value was another"
+    return call.outcome == "ok" or (call.outcome == "fail" and call.invoke["f"] == "cas" and compared)
+
+
+def _due(call: Call) -> int:
+    return int(min(call.start, call.invoke.get("intended", call.start)))
+
+
+@rule(r"^This machine managed <n> of the <n> operations/s \D+<n> writes/s")
+def managed(run: Run, said: re.Match[str]) -> Values:
+    """Over the last five seconds before the first fault, but from a second after the load was lowered.
+
+    The rate that was wanted is a setting, which neither file has.
+    """
+    end = run.faults[0].start if run.faults else ([c for c in run.calls if c.is_write] or run.calls)[-1].start
+    changes = [line["value"] for line in run.history if (line["process"], line["f"]) == ("nemesis", "load")]
+    settled = [change["timeNs"] + SECOND for change in changes if change.get("by") == "lab"]
+    start = max(run.calls[0].start, end - 5 * SECOND, *(each for each in settled if each + SECOND <= end))
+    due = [call.is_write for call in run.calls if start <= _due(call) < end]
+    seconds = (end - start) / SECOND
+    yield f"{len(due) / seconds:.0f}", said[2], f"{sum(due) / seconds:.0f}"
+
+
+@rule(r"^Half of the answers took longer than <n> ms")
+def slow(run: Run, _: re.Match[str]) -> Values:
+    calm = [call for call in run.calls if not any(f.start <= _due(call) < f.end for f in run.faults)]
+    yield (f"{median(call.end - _due(call) for call in calm if call.outcome == 'ok') / 10**6:.0f}",)

@@ -1,0 +1,91 @@
+"""Lost writes and stale reads, by comparing each read with the writes to its key."""
+
+import math
+import re
+from collections.abc import Iterator
+from functools import lru_cache
+
+from .files import Call, Run
+from .rules import Values, length, listed, moment, rule
+
+
+def _by_key(calls: list[Call]) -> Iterator[tuple[list[Call], list[Call]]]:
+    """The writes that may have happened, and the answered reads."""
+    keys: dict[str, tuple[list[Call], list[Call]]] = {}
+    for call in calls:
+        if call.outcome == "ok" or (call.is_write and call.outcome == "info"):
+            keys.setdefault(call.invoke["key"], ([], []))[not call.is_write].append(call)
+    return (pair for pair in keys.values() if all(pair))
+
+
+def _missed(read: Call, writes: list[Call]) -> list[Call]:
+    """Writes acknowledged before the read began that it neither shows nor can have seen overwritten."""
+    assert read.completion is not None
+    shown, kind = read.completion["value"], writes[0].invoke["f"]
+    before = [write for write in writes if write.outcome == "ok" and write.latest_end < read.start]
+    if kind == "incr":
+        return sorted(before, key=lambda write: write.latest_end)[int(shown or 0) :]
+    if kind == "append":
+        items = {
+            str(item).rstrip(",") for item in (shown if isinstance(shown, list) else (shown or "").split(","))
+        }
+        return [write for write in before if write.invoke["value"].rstrip(",") not in items]
+    sources = [
+        write.latest_end if write.outcome == "ok" else math.inf
+        for write in writes
+        if shown == (write.invoke["value"][1] if write.invoke["f"] == "cas" else write.invoke["value"])
+    ]
+    written = max(sources, default=-math.inf if shown is None else math.inf)
+    return [write for write in before if write.start > written]
+
+
+@lru_cache(maxsize=1)
+def lost(run: Run) -> list[Call]:
+    """Writes that none of the final reads shows, in the order in which they were acknowledged."""
+    quiet = max((call.latest_end for call in run.calls if call.is_write and call.outcome == "ok"), default=0)
+    found: list[Call] = []
+    for writes, reads in _by_key(run.calls):
+        if all(write.latest_end < reads[-1].start for write in writes if write.outcome == "ok"):
+            final = [read for read in reads if read.start > quiet] or reads[-1:]
+            found += set.intersection(*(set(_missed(read, writes)) for read in final))
+    return sorted(found, key=lambda write: write.latest_end)
+
+
+def without_lost(run: Run) -> list[Call]:
+    gone = set(lost(run))
+    return [call for call in run.calls if call not in gone]
+
+
+@rule(r"^<n> reads? from <names> returned a value that was out of date by up to <time>")
+def stale_reads(run: Run, said: re.Match[str]) -> Values:
+    # The files do not say whether stale reads were allowed. If so, a stale final read proves no loss.
+    for calls in (without_lost(run), run.calls) if lost(run) else (run.calls,):
+        ages = {
+            read: read.start - min(write.latest_end for write in missed)
+            for writes, reads in _by_key(calls)
+            for read in reads
+            if (missed := _missed(read, writes))
+        }
+        if {read.member for read in ages} == set(listed(said[2])):
+            yield len(ages), said[2], length(max(ages.values()))
+
+
+@rule(r"^<n> acknowledged writes? (?:is|are) gone: (?:from <time> to|that of) <time>")
+def lost_writes(run: Run, _: re.Match[str]) -> Values:
+    if gone := lost(run):
+        yield len(gone), moment(gone[0].end) if len(gone) > 1 else None, moment(gone[-1].end)
+
+
+@rule(r", (all|[\d,]+) of them after the (?:network was healed|fault was over)")
+def lost_after_the_fault(run: Run, _: re.Match[str]) -> Values:
+    count = sum(
+        write.end >= run.faults[0].start and not any(f.start <= write.end < f.end for f in run.faults)
+        for write in lost(run)
+    )
+    yield ("all" if count == len(lost(run)) else count,)
+
+
+@rule(r"^<name> had acknowledged (all|[\d,]+) of them")
+def lost_by(run: Run, said: re.Match[str]) -> Values:
+    count = sum(write.member == said[1] for write in lost(run))
+    yield said[1], "all" if count == len(lost(run)) else count

@@ -1,0 +1,98 @@
+"""Majorities, elections and stepping down."""
+
+import re
+from collections.abc import Iterator
+
+from .faults import members, periods, reachable
+from .files import Json, Run
+from .rules import Values, length, listed, moment, rule
+
+
+def elections(run: Run, after: int) -> list[Json]:
+    return [e for e in run.of_type("LeaderElected") if e["timeNs"] > after and e.get("weight") != "detail"]
+
+
+def voters(run: Run) -> set[str]:
+    return {member for member in members(run) if "-acceptor-" in member} or members(run)
+
+
+def step_downs(run: Run, member: str) -> Iterator[Json]:
+    leads = False
+    for event in run.events:
+        if event.get("subject") != member:
+            continue
+        demoted = (
+            event["type"] == "RoleChanged" and event.get("role") != "leader" and event.get("leader") != member
+        )
+        if demoted or event["type"] in ("Started", "LeaderLost", "LeaderElected"):
+            if leads:
+                yield event
+            leads = event["type"] == "LeaderElected"
+
+
+@rule(r"<name> could reach <n> of the <n> members")
+def reach(run: Run, said: re.Match[str]) -> Values:
+    for fault in run.faults:
+        yield said[1], len(reachable(run, said[1], fault.start) & voters(run)), len(voters(run))
+
+
+@rule(r"<n> on the side of <name>")
+def votes_of_a_side(run: Run, said: re.Match[str]) -> Values:
+    return [(len(reachable(run, said[2], fault.start) & voters(run)), said[2]) for fault in run.faults]
+
+
+@rule(r"^Of the <n> votes")
+def votes(run: Run, _: re.Match[str]) -> Values:
+    yield (len(voters(run)),)
+
+
+@rule(r"every decision needs a majority of <n>")
+def majority(run: Run, _: re.Match[str]) -> Values:
+    yield (len(voters(run)) // 2 + 1,)
+
+
+@rule(r"^<name> (?:became|took over from \S+ as) \D+ <time> after the fault (began|ended)")
+def elected(run: Run, said: re.Match[str]) -> Values:
+    for fault in run.faults:
+        since = fault.start if said[3] == "began" else fault.end
+        for first in elections(run, since)[:1]:
+            yield first["subject"], length(first["timeNs"] - since), said[3]
+
+
+@rule(r"^<n> more elections? followed")
+def more_elections(run: Run, _: re.Match[str]) -> Values:
+    for period in periods(run):
+        yield (len(elections(run, period.start)) - len(elections(run, period.end)) - 1,)
+
+
+@rule(r"^<name> stepped down <time> after the fault began")
+def stepped_down(run: Run, said: re.Match[str]) -> Values:
+    for fault in run.faults:
+        for event in [e for e in step_downs(run, said[1]) if e["timeNs"] > fault.start][:1]:
+            yield said[1], length(event["timeNs"] - fault.start)
+
+
+@rule(r"<name> did not step down until <time>")
+def stepped_down_late(run: Run, said: re.Match[str]) -> Values:
+    return [(said[1], moment(event["timeNs"])) for event in step_downs(run, said[1])]
+
+
+@rule(r"^<name> still had a majority, .* higher term \((\d+)\)")
+def disrupted(run: Run, said: re.Match[str]) -> Values:
+    return [(said[1], str(event.get("term"))) for event in step_downs(run, said[1])]
+
+
+@rule(r"^Within <time> of the fault's end, <names> learned that <name> was")
+def learned(run: Run, said: re.Match[str]) -> Values:
+    for fault in run.faults:
+        known = [
+            e for e in run.of_type("LeaderKnown") if e.get("leader") == said[3] and e["timeNs"] >= fault.end
+        ]
+        moments = [[e["timeNs"] for e in known if e["subject"] == member] for member in listed(said[2])]
+        if all(moments):
+            yield length(max(map(min, moments)) - fault.end), said[2], said[3]
+
+
+@rule(r"the others followed <name> from <time> on")
+def followed(run: Run, _: re.Match[str]) -> Values:
+    return [(event["subject"], moment(event["timeNs"])) for event in run.of_type("LeaderElected")]

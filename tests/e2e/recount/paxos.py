@@ -1,0 +1,12 @@
+"""The value that a Paxos group chose."""
+
+import re
+
+from .files import Run
+from .rules import Values, rule
+
+
+@rule(r"^'(.*)' was chosen, as <n> members? learned")
+def chosen(run: Run, _: re.Match[str]) -> Values:
+    learned = run.of_type("ValueChosen")
+    yield learned[0]["detail"], len({event["subject"] for event in learned})

@@ -1,0 +1,133 @@
+"""Failovers of shards, moves and the mitigator's decisions.
+
+Keys are placed by CRC16, the default, as in every library scenario that injects a fault into a ShardedStore.
+"""
+
+import json
+import re
+from binascii import crc_hqx
+from collections.abc import Iterator
+from functools import lru_cache
+from typing import NamedTuple
+
+from .availability import longest_gap
+from .faults import members, reachable
+from .files import Fault, Json, Run
+from .rules import Values, length, listed, moment, rule
+
+
+class Affected(NamedTuple):
+    shard: int
+    old: str
+    new: str | None
+    taken_at: int
+    gap: tuple[int, int]
+
+
+def _handovers(run: Run) -> list[Json]:
+    first: dict[str, Json] = {}
+    for event in run.of_type("Took"):
+        first.setdefault(event["detail"], {**json.loads(event["detail"]), "timeNs": event["timeNs"]})
+    return list(first.values())
+
+
+def _leaders(run: Run, time_ns: int) -> dict[int, tuple[str, int]]:
+    """The leader and the group of each shard."""
+    groups = {each["shard"]: each["group"] for each in _handovers(run) if each["timeNs"] <= time_ns}
+    elections = sorted(run.of_type("ShardLed"), key=lambda event: event["term"])
+    nodes = {int(e["detail"].split()[1]): e["subject"] for e in elections if e["timeNs"] <= time_ns}
+    return {shard: (nodes[group], group) for shard, group in groups.items() if shard and group in nodes}
+
+
+def _gap(run: Run, shard: int, fault: Fault, until: int) -> tuple[int, int]:
+    slots: dict[int, int] = {}
+    for each in _handovers(run):
+        for first, last in each["places"] if each["timeNs"] <= fault.start else ():
+            slots |= dict.fromkeys(range(int(first or "0", 16), int(last or "4000", 16)), each["shard"])
+    writes = [
+        c
+        for c in run.calls
+        if c.is_write and slots.get(crc_hqx(c.invoke["key"].encode(), 0) % 16384) == shard
+    ]
+    return longest_gap(writes, fault.start, until) if writes else (0, 0)
+
+
+def _affected_by(run: Run, fault: Fault) -> Iterator[Affected]:
+    hit = {e["detail"] for e in run.of_type("MemberHit") if e["subject"] == fault.event["subject"]}
+    hit |= {node for node in members(run) if 2 * len(reachable(run, node, fault.start)) < len(members(run))}
+    later = [
+        (event["timeNs"], _leaders(run, event["timeNs"]))
+        for event in run.of_type("ShardLed", "Took")
+        if fault.start < event["timeNs"] <= fault.end
+    ]
+    for shard, (old, group) in sorted(_leaders(run, fault.start).items()):
+        changes = ((at, *leaders[shard]) for at, leaders in later if leaders[shard][0] != old)
+        at, new, new_group = next(changes, (fault.end, None, None))
+        if old in hit or new_group == group:
+            yield Affected(shard, old, new, at, _gap(run, shard, fault, at))
+
+
+@lru_cache(maxsize=1)
+def affected(run: Run) -> list[Affected]:
+    return [each for fault in run.faults for each in _affected_by(run, fault)]
+
+
+@rule(r"^<name> led shards? (.*) when the fault began")
+def led(run: Run, said: re.Match[str]) -> Values:
+    if listed(said[2]) == [str(each.shard) for each in affected(run) if each.old == said[1]]:
+        yield said.groups()
+
+
+@rule(r"^Shard <n>: (\S+) took over from <name>(?: at <time>)?")
+def taken_over(run: Run, _: re.Match[str]) -> Values:
+    for each in affected(run):
+        yield each.shard, each.new or "nobody", each.old, each.new and moment(each.taken_at)
+
+
+@rule(r"^Shard <n>: .* no write to it succeeded for <time> \(from <time> to <time>\)")
+def unwritable(run: Run, _: re.Match[str]) -> Values:
+    for each in affected(run):
+        yield each.shard, length(each.gap[1] - each.gap[0]), *map(moment, each.gap)
+
+
+@rule(r"(Other nodes|[Nn]obody) took over <n> shards? from <names>")
+def total(run: Run, said: re.Match[str]) -> Values:
+    own = [each for each in affected(run) if bool(each.new) == (said[1] == "Other nodes")]
+    if {each.old for each in own} == set(listed(said[3])):
+        yield said[1], len({each.shard for each in own}), said[3]
+
+
+@rule(r"shard <n> went longest without a successful write, <time>")
+def worst(run: Run, _: re.Match[str]) -> Values:
+    each = max(affected(run), key=lambda each: each.gap[1] - each.gap[0])
+    yield each.shard, length(each.gap[1] - each.gap[0])
+
+
+@rule(r"^Keys moved from one group of nodes to another (once|\d+ times)")
+def moves(run: Run, _: re.Match[str]) -> Values:
+    count = len({event["index"] for event in run.of_type("MoveDone")})
+    yield ("once" if count == 1 else f"{count} times",)
+
+
+def _decisions(run: Run) -> list[Json]:
+    """Up to 100 ms after the last write: the final reads are not load."""
+    until = max((call.start + 10**8 for call in run.calls if call.is_write), default=float("inf"))
+    cures = [
+        e
+        for e in run.of_type("CureApplied", "CureRefused", "CureEnded", "MoveCancelled")
+        if e["timeNs"] <= until
+    ]
+    return cures or [event for event in run.of_type("HotSpotFound") if event["timeNs"] <= until]
+
+
+@rule(r"^At <time>: (.*)\.$")
+def decision(run: Run, said: re.Match[str]) -> Values:
+    """The figures in a decision are the mitigator's own estimates, and must be quoted unchanged."""
+    for event in _decisions(run):
+        if event["message"].lower().rstrip(".").endswith(said[2].lower()):
+            yield moment(event["timeNs"]), said[2]
+
+
+@rule(r"^The run's events list <n> more decision")
+def more_decisions(run: Run, _: re.Match[str]) -> Values:
+    yield (len(_decisions(run)) - 12,)

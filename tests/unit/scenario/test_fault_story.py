@@ -1,0 +1,105 @@
+"""Sentences say which fault it was, when it began, and what it meant for each side."""
+
+from pathlib import Path
+
+import pytest
+
+from faultlab.contract.run import CutEdge
+from faultlab_operator.report import render_report
+from faultlab_operator.scenario.recorded import load_run
+
+from .sample import MS, S, at
+from .short_run import judged, recounted, short_run
+
+
+def cut(links: str, *, both: bool = True) -> tuple[CutEdge, ...]:
+    pairs = links.split() + (links[::-1].split() if both else [])
+    return tuple(CutEdge(f"demo-{pair[0]}", f"demo-{pair[1]}") for pair in pairs)
+
+
+TOPOLOGIES = {
+    "bridge": (
+        cut("03 04 13 14"),
+        "demo-0 and demo-1 could not talk to demo-3 and demo-4 for 2.0 s, "
+        "but demo-2 could talk to both sides",
+    ),
+    "one link": (
+        cut("01"),
+        "demo-0 could not talk to demo-1 for 2.0 s, but all other members could talk to both sides",
+    ),
+    "one way": (
+        cut("01 02", both=False),
+        "the network dropped traffic from demo-0 to demo-1 and demo-2 for 2.0 s; "
+        "the opposite direction kept working",
+    ),
+    "ring": (
+        cut("02 03 13 14 24"),
+        "the network dropped traffic between demo-0 and (demo-2, demo-3), "
+        "between demo-1 and (demo-3, demo-4), between demo-2 and demo-4 for 2.0 s; "
+        "all other links kept working",
+    ),
+    "groups": (
+        cut("02 03 04 12 13 14 24 34"),
+        "the network was split into 3 groups for 2.0 s: demo-0 and demo-1; demo-2 and demo-3; demo-4 alone",
+    ),
+    "clients": (
+        (CutEdge("demo-load", "demo-0"),),
+        "the network dropped traffic from demo-load to demo-0 for 2.0 s",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", TOPOLOGIES)
+def test_a_partition_is_described_by_its_links(tmp_path: Path, name: str) -> None:
+    edges, expected = TOPOLOGIES[name]
+    verdict = recounted(short_run(cut_edges=edges, cut_off=("demo-0", "demo-1")), tmp_path)
+    assert verdict.headline[0] == f"At 1.0 s {expected}."
+    page = render_report(load_run(tmp_path), verdict)
+    assert "cut off: demo" not in page
+    assert "cuts off demo" not in page
+
+
+def test_failures_on_one_side_are_reported_although_writes_went_on(tmp_path: Path) -> None:
+    made = short_run(lambda op: op.member == "demo-4" and S <= op.time < 3 * S, cut_edges=cut("40 41 42 43"))
+    verdict = recounted(made, tmp_path)
+    assert verdict.headline[1] == (
+        "During the fault, 20 of 20 operations sent to demo-4 failed or got no answer, "
+        "compared with 0 of 80 sent to demo-0, demo-1, demo-2 and demo-3."
+    )
+    assert "Some writes kept succeeding: the longest gap between two was 40 ms." in verdict.story
+
+
+def test_an_election_before_the_agents_confirm_a_kill_is_its_effect(tmp_path: Path) -> None:
+    began = at(800 * MS)
+    made = short_run(action="kill", does="kills demo-0", began_at=began, onsets={"demo-0": began})
+    made.say("LeaderElected", 900 * MS, subject="demo-1", term=2)
+    made.say("Started", 3500 * MS, subject="demo-0")
+    verdict = recounted(made, tmp_path)
+    assert verdict.story[:2] == (
+        "At 0.8 s demo-0 was killed and kept down for 2.2 s.",
+        "demo-1 took over from demo-0 as leader 100 ms after the fault began.",
+    )
+    assert verdict.leader_before == "demo-0"
+    assert not any("step down" in sentence for sentence in verdict.story)
+
+
+def test_a_pause_before_a_write_begins_for_each_member_when_it_is_hit(tmp_path: Path) -> None:
+    onsets = {"demo-1": at(1900 * MS), "demo-2": at(1200 * MS)}
+    made = short_run(action="pause", when="beforeWrite", began_at=onsets["demo-2"], onsets=onsets)
+    assert [sentence for sentence in recounted(made, tmp_path).story if "paused" in sentence] == [
+        "At 1.2 s demo-2 was paused just before a write, for 1.8 s.",
+        "At 1.9 s demo-1 was paused just before a write, for 1.1 s.",
+    ]
+
+
+def test_a_pause_that_never_triggered_paused_nobody(tmp_path: Path) -> None:
+    made = short_run(action="pause", when="beforeWrite", observed_at=None)
+    assert judged(made, tmp_path).story[0].endswith("but was never seen to trigger.")
+
+
+def test_a_restart_is_in_the_story_and_at_the_top_of_the_report(tmp_path: Path) -> None:
+    made = short_run(action="pause", onsets={"demo-1": at(S)}, restarts={"demo-1": 2})
+    verdict = recounted(made, tmp_path)
+    said = "A container of demo-1 was restarted 2 times during the fault"
+    assert any(sentence.startswith(said) for sentence in verdict.story)
+    assert said in render_report(load_run(tmp_path), verdict).partition("Step by step")[0]
