@@ -1,4 +1,4 @@
-# The leader's wall clock jumps an hour ahead for eight seconds, as after a wrong answer of a time server.
+# The leader's wall clock jumps an hour ahead for eight seconds, as after a wrong answer from a time server.
 #
 #   faultlab run raft-clock-jump
 apiVersion: faultlab.dev/v1alpha1
@@ -8,8 +8,8 @@ metadata:
 spec:
   title: The leader's wall clock jumps an hour ahead
   description: >
-    Raft asks nobody what time it is: who leads and what is committed are a matter of votes and of the log, and
-    timeouts are measured on clocks that nobody sets. So neither leader nor reads move.
+    Raft never reads the wall clock: votes and the log decide who leads and what is committed, and
+    timeouts are measured on monotonic clocks. So the leader stays, and reads remain correct.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: RaftCluster

@@ -8,8 +8,8 @@ metadata:
 spec:
   title: A lease covers clocks that are a little slow
   description: >-
-    With reads: lease the leader answers at once for as long as the others have promised to vote for nobody, less the
-    10 percent by which clocks may run apart. Here its clock is 9 percent slow as it is cut off. Its lease ends before
+    With reads: lease the leader answers at once for as long as the others have promised not to elect another, less the
+    10 percent by which clocks may drift apart. Here its clock is 9 percent slow as it is cut off. Its lease ends before
     the others elect another leader, so it refuses reads in time.
   systems:
     - apiVersion: faultlab.dev/v1alpha1

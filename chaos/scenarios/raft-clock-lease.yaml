@@ -8,8 +8,8 @@ metadata:
 spec:
   title: A lease on a slow clock outlives its leader
   description: >-
-    With reads: lease the leader answers at once for as long as the others have promised to vote for nobody. It counts
-    that time on its own clock, and allows for clocks that run apart by 10 percent. Here it runs ten times too slow:
+    With reads: lease the leader answers at once for as long as the others have promised not to elect another. It counts
+    that time on its own clock, and allows for clocks that drift apart by 10 percent. Here it runs ten times too slow:
     the leader is cut off, the others elect another after one to two seconds and take new writes, and for some seconds
     more the old one answers reads with old values. The run passes when such a stale read is found.
   systems:

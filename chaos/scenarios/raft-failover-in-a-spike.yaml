@@ -8,9 +8,9 @@ kind: Scenario
 metadata:
   name: raft-failover-in-a-spike
 spec:
-  title: The leader is lost in a spike of the load
+  title: The leader is lost during a load spike
   description: >-
-    Outages like company: much traffic is what brings leaders down. Every ten seconds the load triples for four,
+    Leaders often fail just when traffic is heavy. Every ten seconds the load triples for four,
     and the first spike has just begun when the leader is cut off. The load ends by itself after 25 seconds.
   systems:
     - apiVersion: faultlab.dev/v1alpha1

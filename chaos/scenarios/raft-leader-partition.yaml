@@ -1,6 +1,6 @@
 # The leader of a Raft cluster of five is cut off together with one follower. Three members are left that
 # hear each other: they elect another leader, clients on their side go on, and when the cut heals the old
-# leader learns that it leads no more.
+# leader learns that it no longer leads.
 #
 #   faultlab run raft-leader-partition
 apiVersion: faultlab.dev/v1alpha1
@@ -10,8 +10,8 @@ metadata:
 spec:
   title: The leader is cut off with a minority
   description: >-
-    Raft promises that acknowledged writes survive as long as a majority lives, and that reads never go back
-    in time. The cut puts the leader into a minority of two for ten seconds while clients on both sides go on.
+    Raft promises that acknowledged writes survive as long as a majority is up, and that reads never go back
+    in time. The cut puts the leader into a minority of two for ten seconds while clients on both sides keep working.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: RaftCluster

@@ -1,4 +1,4 @@
-# The leader of a cluster of five stands still for longer than its followers wait, and wakes up deposed.
+# The leader of a cluster of five is paused for longer than its followers wait, and is replaced.
 # What a long garbage collection, a moved virtual machine or a laptop's lid does to a server.
 #
 #   faultlab run raft-leader-paused
@@ -7,10 +7,10 @@ kind: Scenario
 metadata:
   name: raft-leader-paused
 spec:
-  title: The leader stands still, and wakes up deposed
+  title: The leader is paused, and replaced before it resumes
   description: >
     Connections to a paused process stay open and nobody answers, so its clients wait. The others elect a new leader.
-    When the old one goes on it still believes that it leads; it must neither confirm a write nor answer a read.
+    When the old one resumes it still believes that it leads; it must neither confirm a write nor answer a read.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: RaftCluster

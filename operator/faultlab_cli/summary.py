@@ -5,6 +5,7 @@ from pathlib import Path
 
 from rich.box import SIMPLE_HEAD
 from rich.console import Console
+from rich.padding import Padding
 from rich.panel import Panel
 from rich.table import Table
 from rich.text import Text
@@ -32,7 +33,7 @@ def print_verdict(console: Console, verdict: VerdictDocument, out: Path, page: s
         lines.append(f"\n{sentence}", style="bold")
     console.print(Panel(lines, border_style=BORDERS[verdict.verdict], padding=(1, 2)))
     for sentence in verdict.story:
-        console.print(Text(f"  {sentence}"))
+        console.print(Padding.indent(Text(sentence), 2))
     if verdict.story:
         console.print()
     if verdict.parts:

@@ -25,7 +25,7 @@ HATCH = (
 
 def legend(*, gone: bool) -> str:
     """Of `throughput`; `gone`: with lost writes."""
-    lost = '<span class="swatch gone">writes that succeeded and are gone in the end</span>' if gone else ""
+    lost = '<span class="swatch gone">writes that succeeded but were lost later</span>' if gone else ""
     return (
         '<p class="legend"><span class="swatch writes">writes that succeeded</span>'
         f'<span class="swatch reads">reads answered</span>{lost}'

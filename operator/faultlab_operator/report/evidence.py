@@ -70,7 +70,7 @@ def _table(operations: Sequence[Mapping[str, Any]]) -> str:
 def _gone(writes: Sequence[Mapping[str, Any]], count: int) -> str:
     said = (
         f"<p>{_first(writes, count)} Clients were told that these writes had succeeded. The last reads of "
-        "their keys do not show them, nor what was written over them.</p>"
+        "their keys show neither them nor a later write.</p>"
     )
     rows = [
         (_at(write["endNs"]), write.get("member") or "", write["key"], describe(write), write["process"])
@@ -82,8 +82,8 @@ def _gone(writes: Sequence[Mapping[str, Any]], count: int) -> str:
 
 def _stale(reads: Sequence[Mapping[str, Any]], count: int) -> str:
     said = (
-        f"<p>{_first(reads, count)} Each of these reads began after a write had succeeded that it should "
-        "show, and does not.</p>"
+        f"<p>{_first(reads, count)} Each of these reads misses a write that had succeeded before the "
+        "read began.</p>"
     )
     rows = [
         (
@@ -128,7 +128,7 @@ def _events(events: Sequence[Mapping[str, Any]]) -> str:
         )
         for event in events
     ]
-    return "<p>The members' own events that contradict each other:</p>" + table(heads, rows)
+    return "<p>Members reported things that cannot both be true:</p>" + table(heads, rows)
 
 
 def table(heads: Sequence[str], rows: Sequence[Sequence[Any]], class_: str = "") -> str:

@@ -56,7 +56,8 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
     buckets = bucketed(run.operations, run.gone)
     frame = frame_of(run, buckets)
     unequal = sum(1 for operation in run.operations if is_unequal_cas(operation))
-    summary = gist(verdict)
+    summary, numbers = gist(verdict), tiles(verdict, unequal)
+    description = str(run.record.spec.get("description") or "")
     parts = {
         "title": html.escape(str(run.record.spec.get("title") or verdict.scenario)),
         "scenario": html.escape(verdict.scenario),
@@ -66,9 +67,11 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         "gist": html.escape(" ".join(summary)),
         "reasons": _reasons(verdict),
         "story": "".join(f"<li>{html.escape(sentence)}</li>" for sentence in verdict.story),
-        "description": html.escape(str(run.record.spec.get("description") or "")),
-        "words": explained([*summary, *verdict.story, *(check.name for check in verdict.checks)]),
-        "tiles": tiles(verdict, unequal),
+        "description": html.escape(description),
+        "words": explained(
+            [*summary, description, *verdict.story, numbers, *(check.name for check in verdict.checks)]
+        ),
+        "tiles": numbers,
         "compared": side_by_side(verdict.parts),
         "heat_maps": heat_maps(verdict.heat_maps, frame) + tables(verdict.tables),
         "legend": charts.legend(gone=bool(run.gone)),

@@ -26,9 +26,9 @@ def checks(records: Sequence[CheckRecord]) -> str:
     """Each with its meaning, and what proves a failure."""
     items = []
     for record in records:
-        measured = f"{record.operations:,} looked at" if record.operations else ""
+        measured = f"{record.operations:,} checked" if record.operations else ""
         if record.time_ms >= 1:
-            measured += f", {record.time_ms:.0f} ms"
+            measured += f"{', ' if measured else ''}{record.time_ms:.0f} ms"
         name = escape(record.name)
         items.append(
             f'<li class="{record.result}" data-check="{name}"><b>{SIGNS[record.result]} {name}</b> '
@@ -60,27 +60,31 @@ def facts(named: Mapping[str, str]) -> str:
 
 def faults(records: Sequence[FaultRecord], members: Sequence[str]) -> str:
     """Times with their proofs, and who did not hear whom; empty where there were none."""
-    about = "A fault counts only once it was measured that it took effect, and that it healed."
+    about = "A fault counts only once it has been measured to take effect and to heal."
     return section("Faults", "".join(_fault(each, members) for each in records), about) if records else ""
 
 
 def _fault(record: FaultRecord, members: Sequence[str]) -> str:
     cut = bool(record.cut_edges)
+    began = [("began", "the earliest moment at which it can have acted", record.began_at)]
     steps = (
+        *(began if record.began_at else []),
         ("injected", "the agents confirmed it", record.injected_at),
         (
             "observed",
-            "probes were swallowed where cut, and passed elsewhere" if cut else "it was seen on what it hit",
+            "probes failed on the cut links and passed on the others"
+            if cut
+            else "its effect was measured on its targets",
             record.observed_at,
         ),
         ("healed", "the agents removed it", record.healed_at),
         (
             "heal verified",
-            "probes passed everywhere again" if cut else "nothing of it was left",
+            "probes passed everywhere again" if cut else "no effect remained",
             record.heal_verified_at,
         ),
     )
-    first = record.injected_at
+    first = record.onset
     rows = [
         (name, "never" if at is None else at[11:26], _after(first, at), meaning)
         for name, meaning, at in steps
@@ -89,7 +93,7 @@ def _fault(record: FaultRecord, members: Sequence[str]) -> str:
     said = f"<p>{escape(does + record.message)}</p>" if does or record.message else ""
     return (
         f"<h3>{escape(record.name)} <span class='soft'>{escape(record.kind)}</span></h3>{said}"
-        f'<div class="two"><div>{table(("step", "time (UTC)", "after injection", "meaning"), rows)}</div>'
+        f'<div class="two"><div>{table(("step", "time (UTC)", "since it began", "meaning"), rows)}</div>'
         f"<div>{_matrix(record, members)}</div></div>"
     )
 
@@ -117,7 +121,7 @@ def _matrix(record: FaultRecord, members: Sequence[str]) -> str:
             cells.append(f'<td class="{kind}"{title}>{"✕" if kind == "cut" else ""}</td>')
         rows.append(f"<tr><th>{escape(target)}</th>{''.join(cells)}</tr>")
     return (
-        '<p class="soft">A row does not hear the columns marked ✕.</p>'
+        "<p class=\"soft\">✕: the row's member receives nothing from the column's.</p>"
         f'<table class="matrix"><tr><td class="self"></td>{head}</tr>{"".join(rows)}</table>'
     )
 

@@ -45,8 +45,8 @@ class Answers:
     def _why_unknown(self, kept: Kept) -> str:
         if self.run.rivals:
             return (
-                f"{names(self.run.rivals)} took themselves for the leader when the keys were read last, so "
-                "nobody can tell whose data will last: write a longer settle"
+                f"{names(self.run.rivals)} each claimed to be the leader during the final reads, so "
+                "nobody can tell whose data will survive: set a longer settle"
             )
         if kept.unread:
             return f"{counted(kept.unread, 'acknowledged write')} cannot be judged: nobody read them later"
@@ -62,7 +62,7 @@ class Answers:
                 name, "unknown", 0, elapsed_ms, "no read was answered on a key that was written"
             )
         if not stale:
-            said = "no read shows less than had been acknowledged before it began"
+            said = "every read reflects all writes acknowledged before it began"
             return CheckRecord(name, "pass", count, elapsed_ms, said)
         evidence = {
             "stale": [{**in_full(found.read), "newer": in_full(found.newer)} for found in stale[:MAX_SHOWN]],
@@ -111,12 +111,12 @@ def _are(count: int) -> str:
 
 def _span(gone: Sequence[Operation]) -> str:
     first, last = (write.completed or write.start for write in (gone[0], gone[-1]))
-    return f"from {seconds(first)} to {seconds(last)}" if len(gone) > 1 else f"that of {seconds(first)}"
+    return f"from {seconds(first)} to {seconds(last)}" if len(gone) > 1 else f"the one at {seconds(first)}"
 
 
 def _stale(stale: Sequence[StaleRead]) -> str:
     read = stale[0].read
     return (
-        f"{counted(len(stale), 'read')} returned something out of date, by up to {duration(latest(stale))}: "
-        f"the first {read.key} at {seconds(read.start)}, from {read.last_member}"
+        f"{counted(len(stale), 'read')} returned a value out of date by up to {duration(latest(stale))}; "
+        f"the first read {read.key} at {seconds(read.start)}, from {read.last_member}"
     )

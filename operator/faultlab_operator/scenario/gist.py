@@ -7,29 +7,32 @@ from faultlab_operator.scenario.prevention import prevention_notes
 from faultlab_operator.scenario.words import names
 
 OUTCOMES: Final = {
-    "Pass": "Everything that was expected came true.",
-    "Fail": "Something that was expected did not come true.",
-    "Inconclusive": "This run proves nothing, neither good nor bad.",
+    "Pass": "All expectations were met.",
+    "Fail": "An expectation was not met.",
+    "Inconclusive": "This run proves nothing either way.",
 }
 PLAINLY: Final = {
-    "linearizable": ("all answers that clients got were right", "clients got answers that cannot be right"),
-    "promisedReads": ("reads were as new as promised", "reads were older than promised"),
-    "acknowledgedWritesKept": ("nothing was lost", "writes are lost that clients were told are safe"),
+    "linearizable": ("every answer was correct", "clients got answers that cannot be correct"),
+    "promisedReads": ("reads were as fresh as promised", "reads were older than promised"),
+    "acknowledgedWritesKept": ("nothing was lost", "acknowledged writes were lost"),
     "freshReads": ("no read was out of date", "reads were out of date"),
     "leaderChanged": ("another member took over", "no other member took over"),
-    "leaderUnchanged": ("the leader stayed in office", "the leader had to go"),
+    "leaderUnchanged": ("the leader did not change", "the leader changed"),
     "failover": ("the takeover was fast", "the takeover was too slow"),
     "unavailability": ("the outage was short", "the outage was too long"),
     "balanced": ("the load was spread evenly in the end", "one node had far more to do than the others"),
-    "refused": ("there was room for all of it", "requests were refused for want of room"),
-    "lossesHeardLate": ("who lost a lock heard of it in time", "who lost a lock heard of it too late"),
+    "refused": ("there was enough capacity", "requests were refused for lack of capacity"),
+    "lossesHeardLate": (
+        "clients that lost a lock found out in time",
+        "clients that lost a lock found out too late",
+    ),
     "electionSafety": ("", "two leaders were elected at once"),
     "logMatching": ("", "two members hold different data"),
-    "memberInvariants": ("", "a member found its own promise broken"),
+    "memberInvariants": ("", "a member reported a violated invariant"),
     "singleValueChosen": ("", "two values were chosen"),
     "mutualExclusion": ("", "a lock had two holders at once"),
-    "staleWritesRefused": ("", "a write was taken after its time"),
-    "contentsAgree": ("", "what is kept is not what clients were told"),
+    "staleWritesRefused": ("", "a former lock holder's write was accepted"),
+    "contentsAgree": ("", "the stored data differs from what clients were told"),
     "singleOwner": ("", "a key belonged to two groups of nodes at once"),
 }
 """Checks for whoever knows none of them: as they are told where they hold, and where they do not. What holds

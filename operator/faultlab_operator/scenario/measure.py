@@ -177,7 +177,7 @@ def too_little_load(
         )
     reached = {op.last_member for op in during}
     reasons += [
-        f"no operation was invoked during {name} at the side {', '.join(sorted(side))}"
+        f"no operation was invoked during {name} on the side of {', '.join(sorted(side))}"
         for side in sides
         if side and not side & reached
     ]

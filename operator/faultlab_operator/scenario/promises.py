@@ -155,7 +155,7 @@ def _held_against(name: str, check: MembersCheck, events: Sequence[RunEvent]) ->
         return CheckRecord(name, "fail", count, elapsed_ms, message, evidence)
     if count == 0:
         return CheckRecord(name, "unknown", 0, elapsed_ms, "no member reported an event to compare")
-    return CheckRecord(name, "pass", count, elapsed_ms, f"held by all {count} events that could break it")
+    return CheckRecord(name, "pass", count, elapsed_ms, f"none of the {count} relevant events violates it")
 
 
 def _both(by_events: CheckRecord, by_history: CheckRecord, check: MembersCheck) -> CheckRecord:
@@ -167,7 +167,7 @@ def _both(by_events: CheckRecord, by_history: CheckRecord, check: MembersCheck) 
         message = message if by_events.operations else check.idle
     elif result not in ("unknown", by_members):
         result = "unknown"
-        seen = by_events.message if by_members == "fail" else "nothing of that was seen by who watched"
+        seen = by_events.message if by_members == "fail" else "no member reported that"
         message = f"judged twice, with two answers: by the clients' history, {by_history.message}; but {seen}"
     elif result == "pass" and check.idle and not by_history.operations:
         result, message = "unknown", check.idle

@@ -44,7 +44,8 @@ def label(hearing: Hearing) -> str:
     groups = hearing.groups()
     if groups is None:
         return "partial partition" if _bundles(hearing.edges)[0] else "one-way partition"
-    return f"{len(groups)} groups" if len(groups) > 2 else f"cut off: {', '.join(min(groups, key=len))}"
+    smallest = min(groups, key=len)
+    return f"{len(groups)} groups" if len(groups) > 2 else f"cut off: {', '.join(smallest)}"
 
 
 def _set(group: Group) -> str:

@@ -70,7 +70,7 @@ def stale_reads(run: Run, said: re.Match[str]) -> Values:
             yield len(ages), said[2], length(max(ages.values()))
 
 
-@rule(r"^<n> acknowledged writes? (?:is|are) gone: (?:from <time> to|that of) <time>")
+@rule(r"^<n> acknowledged writes? (?:is|are) gone: (?:from <time> to|the one at) <time>")
 def lost_writes(run: Run, _: re.Match[str]) -> Values:
     if gone := lost(run):
         yield len(gone), moment(gone[0].end) if len(gone) > 1 else None, moment(gone[-1].end)

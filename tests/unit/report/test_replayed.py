@@ -112,8 +112,7 @@ def test_every_check_that_scenarios_may_expect_is_told_plainly(tmp_path: Path) -
     assert set(PLAINLY) == {*CHECKS, *NUMBERS, *PROMISES}
     _, verdict = judged(tmp_path)
     assert outcome(verdict) == (
-        "As expected: all answers that clients got were right, another member took over and the takeover "
-        "was fast."
+        "As expected: every answer was correct, another member took over and the takeover was fast."
     )
     assert outcome(msgspec.structs.replace(verdict, verdict="Fail")) == OUTCOMES["Fail"]
     broken = CheckRecord("mutualExclusion of etcd", "fail", 1, 0.0)

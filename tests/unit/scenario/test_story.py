@@ -134,8 +134,8 @@ def test_nothing_is_called_lost_while_two_still_lead(tmp_path: Path) -> None:
     made.say("LeaderElected", -3 * S, subject="redis-0", role="master", leader="redis-0")
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "redis-0 and redis-1 took themselves for the leader when" in verdict.reasons[0]
-    assert "write a longer settle" in verdict.reasons[0]
+    assert "redis-0 and redis-1 each claimed to be the leader" in verdict.reasons[0]
+    assert "set a longer settle" in verdict.reasons[0]
     assert not any("gone" in said for said in verdict.story)
 
 

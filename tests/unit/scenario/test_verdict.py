@@ -133,7 +133,7 @@ def test_a_side_without_clients_is_inconclusive(tmp_path: Path) -> None:
             event.member = "demo-2"
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert any("at the side demo-0, demo-1" in said for said in verdict.reasons)
+    assert any("on the side of demo-0, demo-1" in said for said in verdict.reasons)
 
 
 def test_a_slow_warm_up_is_inconclusive(tmp_path: Path) -> None:
