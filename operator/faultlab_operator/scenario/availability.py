@@ -21,7 +21,7 @@ def is_unequal_cas(operation: Operation) -> bool:
 
 def describe_outage(gap: Window, *, writes_lost: bool) -> str:
     """The longest gap between successful writes, without a full stop. Lost writes do not end a gap."""
-    span = f"{duration(gap.length_ns)} (from {seconds(gap.start_ns)} to {seconds(gap.end_ns)})"
+    span = f"{duration(gap.length_ns)}, until {seconds(gap.end_ns)}"
     return (
         f"Apart from writes that were lost later, none succeeded for {span}"
         if writes_lost
@@ -30,11 +30,16 @@ def describe_outage(gap: Window, *, writes_lost: bool) -> str:
 
 
 def describe_sides(
-    fault: FaultRecord, members: Sequence[str], operations: Sequence[Operation], window: Window
+    fault: FaultRecord,
+    members: Sequence[str],
+    operations: Sequence[Operation],
+    window: Window,
+    *,
+    partial: bool,
 ) -> str:
     """How many operations that began in the window failed on each side; empty if none did.
 
-    An operation counts for the member that was asked last.
+    An operation counts for the member that was asked last. `partial`: the next fault cuts the window short.
     """
     during = [operation for operation in operations if window.holds(operation.start)]
     counts = []
@@ -47,7 +52,8 @@ def describe_sides(
     (failed, total, side), *others = sorted(counts, key=lambda count: -count[0] / count[1])
     worst = f"{failed:,} of {counted(total, 'operation')} sent to {names(side)} failed or got no answer"
     rest = [f"{failed:,} of {total:,} sent to {names(side)}" for failed, total, side in others]
-    return f"During the fault, {worst}{', compared with ' if rest else ''}{'; '.join(rest)}."
+    when = "Until the next fault began" if partial else "During the fault"
+    return f"{when}, {worst}{', compared with ' if rest else ''}{'; '.join(rest)}."
 
 
 def _sides(fault: FaultRecord, members: Sequence[str]) -> list[list[str]]:

@@ -55,7 +55,10 @@ def tell(run: RecordedRun, lasting: Sequence[Operation], losses: str, accounts: 
     chapters = list(_chapters(run, lasting, end_ns))
     timed = [sentence for chapter in chapters for sentence in chapter.sentences]
     timed += [sentence for account in accounts for sentence in account.timed]
-    timeline = [sentence.text for sentence in sorted(timed, key=lambda sentence: sentence.time_ns)]
+    # An outage that touches two faults is found twice.
+    timeline = [
+        sentence.text for sentence in sorted(dict.fromkeys(timed), key=lambda sentence: sentence.time_ns)
+    ]
     if len(timeline) > MAX_SENTENCES:
         timeline[MAX_SENTENCES:] = ["The run's events show what happened after that."]
     stale = list(who_read_late(stale_reads(lasting)[1]))
@@ -91,7 +94,10 @@ def _chapters(run: RecordedRun, lasting: Sequence[Operation], end_ns: int) -> It
     for index, (fault, window) in enumerate(faults):
         next_ns = faults[index + 1][1].start_ns if index + 1 < len(faults) else max(end_ns, window.end_ns)
         active = [other for other, its in faults[:index] if its.holds(window.start_ns)]
-        yield _chapter(run, lasting, window, _leadership(run, fault, active, window, next_ns))
+        chapter = _chapter(run, lasting, window, _leadership(run, fault, active, window, next_ns))
+        if fault.cut_edges and any(other.cut_edges for other in active):
+            chapter.sentences.insert(1, Sentence(window.start_ns, "An earlier partition was still in place."))
+        yield chapter
 
 
 def _leadership(
@@ -121,12 +127,12 @@ def _chapter(run: RecordedRun, lasting: Sequence[Operation], whole: Window, lead
     gap = longest_silence(lasting, window)
     outage_ns = gap.length_ns if gap is not None and gap.length_ns >= PAUSE_NS else 0
     members = (*record.members.get(record.under_load, ()), *record.passing.get(record.under_load, ()))
-    sides = describe_sides(fault, members, run.operations, window)
+    sides = describe_sides(fault, members, run.operations, window, partial=window != whole)
     writes = ""
     if gap is not None and outage_ns:
         writes = f"{describe_outage(gap, writes_lost=bool(run.gone))}."
-        # A gap begins with the last write before it, which may precede the fault.
-        said.append(Sentence(max(gap.start_ns, window.start_ns), writes))
+        # Dated by its end: it begins with the last successful write, which precedes its cause.
+        said.append(Sentence(gap.end_ns, writes))
     elif gap is not None and any(
         op.is_write and op.outcome == "ok" and window.holds(op.start) for op in lasting
     ):
@@ -144,9 +150,9 @@ def _chapter(run: RecordedRun, lasting: Sequence[Operation], whole: Window, lead
             if leaders.elected_later
             else None
         )
-        if later is not None and later != gap and later.length_ns >= PAUSE_NS:
+        if later is not None and later.length_ns >= PAUSE_NS:
             text = f"{describe_outage(later, writes_lost=bool(run.gone))}."
-            said.append(Sentence(max(later.start_ns, window.end_ns), text))
+            said.append(Sentence(later.end_ns, text))
     result = writes if outage_ns else sides or writes
     if takeover := leaders.takeover():
         result = f"{takeover}; {result[0].lower()}{result[1:]}" if result else f"{takeover}."

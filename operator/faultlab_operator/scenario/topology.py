@@ -35,8 +35,8 @@ def describe_partition(hearing: Hearing, lasted: str) -> str:
         bridge = [member for member in hearing.members if member not in (*left, *right)]
         who = names(bridge) if len(bridge) <= 2 else "all other members"
         return f"{names(left)} could not talk to {names(right)} {lasted}, but {who} could talk to both sides"
-    rest = "all other links" if both else "the opposite direction"
-    return f"the network dropped {describe_links(hearing.edges)} {lasted}; {rest} kept working"
+    rest = "other links were" if both else "the opposite direction was"
+    return f"the network dropped {describe_links(hearing.edges)} {lasted}; {rest} not affected"
 
 
 def label(hearing: Hearing) -> str:

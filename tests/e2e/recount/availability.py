@@ -22,14 +22,14 @@ def longest_gap(calls: list[Call], start: int, end: int) -> tuple[int, int]:
     return longest
 
 
-@rule(r"([Nn]o write|lost later, none) succeeded for <time> \(from <time> to <time>\)")
+@rule(r"([Nn]o write|lost later, none) succeeded for <time>, until <time>")
 def outage(run: Run, said: re.Match[str]) -> Values:
     calls = without_lost(run) if "lost" in said[1] else run.calls
     following = [*(fault.start for fault in run.faults[1:]), run.end]
     for period, until in zip(periods(run), following, strict=True):
         for start, end in ((period.start, period.end), (period.end, until)):
             first, last = longest_gap(calls, start, end)
-            yield said[1], length(last - first), moment(first), moment(last)
+            yield said[1], length(last - first), moment(last)
 
 
 @rule(r"kept succeeding: the longest gap between two( that were not lost)? was <time>")

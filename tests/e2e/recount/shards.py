@@ -84,10 +84,10 @@ def taken_over(run: Run, _: re.Match[str]) -> Values:
         yield each.shard, each.new or "nobody", each.old, each.new and moment(each.taken_at)
 
 
-@rule(r"^Shard <n>: .* no write to it succeeded for <time> \(from <time> to <time>\)")
+@rule(r"^Shard <n>: .* no write to it succeeded for <time>, until <time>")
 def unwritable(run: Run, _: re.Match[str]) -> Values:
     for each in affected(run):
-        yield each.shard, length(each.gap[1] - each.gap[0]), *map(moment, each.gap)
+        yield each.shard, length(each.gap[1] - each.gap[0]), moment(each.gap[1])
 
 
 @rule(r"(Other nodes|[Nn]obody) took over <n> shards? from <names>")

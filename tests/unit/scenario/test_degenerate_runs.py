@@ -80,4 +80,4 @@ def test_an_incomplete_record_is_inconclusive(tmp_path: Path, history: str, dama
 
 def test_where_no_write_succeeded_the_whole_run_is_the_outage(tmp_path: Path) -> None:
     verdict = judge_directory(run_with("all refused").write(tmp_path))
-    assert "No write succeeded for 4.0 s (from 0.0 s to 4.0 s)." in verdict.story
+    assert "No write succeeded for 4.0 s, until 4.0 s." in verdict.story

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from faultlab.contract.run import CutEdge
 from faultlab_operator.report import render_report
@@ -30,13 +31,13 @@ TOPOLOGIES = {
     "one way": (
         cut("01 02", both=False),
         "the network dropped traffic from demo-0 to demo-1 and demo-2 for 2.0 s; "
-        "the opposite direction kept working",
+        "the opposite direction was not affected",
     ),
     "ring": (
         cut("02 03 13 14 24"),
         "the network dropped traffic between demo-0 and (demo-2, demo-3), "
         "between demo-1 and (demo-3, demo-4), between demo-2 and demo-4 for 2.0 s; "
-        "all other links kept working",
+        "other links were not affected",
     ),
     "groups": (
         cut("02 03 04 12 13 14 24 34"),
@@ -90,6 +91,16 @@ def test_a_pause_before_a_write_begins_for_each_member_when_it_is_hit(tmp_path: 
         "At 1.2 s demo-2 was paused just before a write, for 1.8 s.",
         "At 1.9 s demo-1 was paused just before a write, for 1.1 s.",
     ]
+
+
+def test_overlapping_partitions_add_up_and_their_outage_follows_its_cause(tmp_path: Path) -> None:
+    made = short_run(lambda op: 2 * S <= op.time < 3 * S, cut_edges=cut("01 02"))
+    (first,) = made.record.faults
+    made.change(faults=(first, replace(first, name="second", injected_at=at(2 * S), cut_edges=cut("03"))))
+    before, _, after = " ".join(recounted(made, tmp_path).story).partition("An earlier partition")
+    assert "demo-0 could reach 3 of" in before
+    assert "demo-0 could reach 2 of" in after
+    assert (before.count("No write succeeded"), after.count("No write succeeded")) == (0, 1)
 
 
 def test_a_pause_that_never_triggered_paused_nobody(tmp_path: Path) -> None:

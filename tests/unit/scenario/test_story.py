@@ -33,9 +33,9 @@ def test_a_takeover_is_told_with_who_led_and_how_long_writes_stopped(tmp_path: P
         "At 10.0 s demo-0 and demo-1 were cut off from demo-2, demo-3 and demo-4 for 10.0 s.",
         "The leader demo-0 could reach 2 of the 5 members, counting itself; "
         "every decision needs a majority of 3.",
-        "No write succeeded for 704 ms (from 10.0 s to 10.7 s).",
         "demo-2 took over from demo-0 as leader 640 ms after the fault began. "
         "demo-2 could reach 3 of the 5 members, counting itself.",
+        "No write succeeded for 704 ms, until 10.7 s.",
         "demo-0 stepped down 900 ms after the fault began.",
         "During the fault, 80 of 80 operations sent to demo-0 and demo-1 failed or got no answer, "
         "compared with 12 of 2,400 sent to demo-2, demo-3 and demo-4.",
@@ -44,7 +44,7 @@ def test_a_takeover_is_told_with_who_led_and_how_long_writes_stopped(tmp_path: P
     assert verdict.headline == (
         verdict.story[0],
         "demo-2 took over from demo-0 as leader 640 ms after the fault began; "
-        "no write succeeded for 704 ms (from 10.0 s to 10.7 s).",
+        "no write succeeded for 704 ms, until 10.7 s.",
     )
 
 
@@ -65,7 +65,7 @@ def test_three_groups_without_a_majority_are_an_outage_and_no_failover(tmp_path:
     assert "split into 3 groups for 10.0 s: demo-0 and demo-1; demo-2 and demo-3; demo-4 alone." in story
     assert "No member could reach enough of the others" in story
     assert "No new leader was elected before the fault ended." in story
-    assert "No write succeeded for 10.0 s (from 10.0 s to 20.0 s)." in story
+    assert "No write succeeded for 10.0 s, until 20.0 s." in story
     assert "demo-3 became leader 40 ms after the fault ended." in story
     assert verdict.failover_ms is None
     failover = next(check for check in verdict.checks if check.name == "failover")
@@ -113,9 +113,9 @@ def test_a_split_brain_is_told_to_somebody_who_knows_no_redis(tmp_path: Path) ->
     assert verdict.story == (
         "redis was there before this run, and stayed afterwards.",
         "At 10.0 s redis-0 was cut off from redis-1 and redis-2 for 10.0 s.",
-        "Apart from writes that were lost later, none succeeded for 2.0 s (from 10.0 s to 12.0 s).",
         "redis-1 took over from redis-0 as leader 2.0 s after the fault began.",
         "There were now two leaders: redis-0 did not step down until 30.0 s.",
+        "Apart from writes that were lost later, none succeeded for 2.0 s, until 12.0 s.",
         "Within 10.0 s of the fault's end, redis-0 learned that redis-1 was the leader.",
         "1,400 acknowledged writes are gone: from 10.0 s to 30.0 s, "
         "400 of them after the network was healed.",
@@ -185,8 +185,8 @@ def test_a_leader_that_stood_still_is_told_without_a_network(tmp_path: Path) -> 
     story = judged(made, tmp_path).story
     assert story[:4] == (
         "At 10.0 s a fault began that stops demo-0; it lasted for 10.0 s.",
-        "No write succeeded for 704 ms (from 10.0 s to 10.7 s).",
         "demo-2 took over from demo-0 as leader 640 ms after the fault began.",
+        "No write succeeded for 704 ms, until 10.7 s.",
         "demo-0 did not step down until 10.9 s.",
     )
     assert not any("network" in said for said in story)

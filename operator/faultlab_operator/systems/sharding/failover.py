@@ -70,8 +70,7 @@ def sentences(found: Sequence[Failover]) -> Iterator[Sentence]:
             at = "at" if each.new.group else "by"
             what = f"{each.new.node} took over from {each.old.node} {at} {seconds(time_ns)}{moved}"
         if each.gap is not None:
-            span = f"from {seconds(each.gap[0])} to {seconds(each.gap[1])}"
-            what += f"; no write to it succeeded for {duration(each.gap_ns)} ({span})"
+            what += f"; no write to it succeeded for {duration(each.gap_ns)}, until {seconds(each.gap[1])}"
         yield Sentence(time_ns, f"Shard {each.shard}: {what}.")
 
 
