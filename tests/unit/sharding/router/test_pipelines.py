@@ -74,23 +74,15 @@ def test_a_refused_transaction_has_not_happened(world, doors, end, reply):
     assert replies == [b"OK", b"OK", "ERR", "ERR", reply, b"10", "ERR"]
 
 
-def test_forwarded_writes_to_one_key_keep_their_order_while_its_shard_moves():
+def test_writes_to_one_key_keep_their_order_when_they_are_retried_during_an_election():
     world = World(shards=2)
-    shard = world.nodes["n0"].maps.shard_of(b"k")
-    nodes = world.nodes["n0"].maps.current.shards[shard].nodes
-    (new,) = set(world.names) - set(nodes)
-    clients = [Client(world, door) for door in world.doors.values()]
-    world.order(lambda old: changes.begin_move(old, shard, (new, *nodes[:2]), "a test"))
-    world.wait(lambda: world.nodes[nodes[0]].maps.current.moves)
-    while world.nodes[nodes[0]].maps.current.moves:
-        assert clients[0].sent < 2000
-        for client in clients:
-            client.send("INCR k")
-        world.loop.call_later(0.001, lambda: None)
-        rest(world, 0.001)
-    for client in clients:
-        counts = client.ask()
-        assert counts == sorted(counts)
+    leader = leader_of(world, b"k")
+    client = Client(world, next(door for name, door in world.doors.items() if name != leader))
+    world.down.add(leader)
+    for _ in range(20):
+        client.send("INCR k")
+        rest(world, 0.007)
+    assert client.ask() == list(range(1, 21))
 
 
 def test_a_node_that_only_redirects_learns_of_a_new_leader():
