@@ -27,6 +27,12 @@ crds:
   # uninstalled.
   enabled: true
 
+admissionPolicy:
+  # -- Whether a ValidatingAdmissionPolicy (Kubernetes 1.30 or later) admits a fault that names another namespace
+  # only from somebody who may create it there too. Without it, that namespace has to consent with the annotation
+  # faultlab.dev/allow-faults-from.
+  enabled: true
+
 operator:
   # -- Namespaces whose custom resources the operator serves; empty means all. Where named, its rights to write end
   # at these namespaces (Roles instead of one ClusterRole).

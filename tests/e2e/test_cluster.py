@@ -1,5 +1,6 @@
 """What only a cluster of several nodes has: drains, and the chart's own coming and going."""
 
+import json
 import subprocess
 import time
 from collections.abc import Iterator
@@ -33,8 +34,8 @@ CUT: dict[str, Any] = {
 }
 
 
-LIVENESS_ALLOWS_S = 40
-"""Until a container is restarted whose liveness probe fails from its start on: 10 s and six times 5 s."""
+LONG_FAULT_S = 45
+"""Longer than an ordinary liveness probe waits before it has a container restarted."""
 
 
 def _deploy(lab: KindLab, namespace: str, tmp_path: Path) -> str:
@@ -134,19 +135,65 @@ def test_the_chart_says_that_it_works(kind_lab: KindLab) -> None:
     assert "Succeeded" in _helm(kind_lab, "test", "faultlab", "--timeout", "90s")
 
 
-def test_a_member_cut_off_for_longer_than_its_liveness_probes_allow_is_not_restarted(
+def test_members_that_are_cut_off_or_paused_for_long_are_not_restarted(
     kind_lab: KindLab, namespace: str, tmp_path: Path
 ) -> None:
-    leader = _deploy(kind_lab, namespace, tmp_path)
-    cut = {**CUT, "spec": {**CUT["spec"], "duration": f"{LIVENESS_ALLOWS_S + 5}s"}}
-    assert kind_lab.apply(tmp_path, namespace, cut).returncode == 0
-    healed = lambda: kind_lab.holds("networkpartition", "cut", "HealVerified", namespace)  # noqa: E731
-    eventually("the heal is proven", healed, LIVENESS_ALLOWS_S + 30)
-    status = kind_lab.status_of("networkpartition", "cut", namespace)
-    assert "Interrupted" not in {condition["type"] for condition in status["conditions"]}, status
-    pod = kind_lab.object("pod", leader, namespace)
-    assert pod is not None
-    assert [container["restartCount"] for container in pod["status"]["containerStatuses"]] == [0]
+    _deploy(kind_lab, namespace, tmp_path)
+    spec = {**CUT["spec"], "duration": f"{LONG_FAULT_S}s"}
+    cut = {**CUT, "spec": {**spec, "topology": {"type": "isolate", "with": {"members": ["kept-0"]}}}}
+    for fault in (cut, _pause("cut", spec["selector"], LONG_FAULT_S)):
+        assert kind_lab.apply(tmp_path, namespace, fault).returncode == 0
+    kinds = ("networkpartition", "processfault")
+    healed = lambda: all(kind_lab.holds(kind, "cut", "HealVerified", namespace) for kind in kinds)  # noqa: E731
+    eventually("the heals are proven", healed, LONG_FAULT_S + 30)
+    eventually("all members are ready", lambda: _ready(kind_lab, namespace) == 3, 30)
+    for kind in kinds:
+        status = kind_lab.status_of(kind, "cut", namespace)
+        assert not {"Interrupted", "Restarted"} & {each["type"] for each in status["conditions"]}, status
+    pods = kind_lab.objects("pods", namespace)
+    assert {each["restartCount"] for pod in pods for each in pod["status"]["containerStatuses"]} == {0}
+
+
+def test_a_fault_reaches_another_namespace_only_if_its_author_may_create_it_there(
+    kind_lab: KindLab, namespace: str, tmp_path: Path
+) -> None:
+    home = f"{namespace}-home"
+    selector = {"labelSelectors": {"faultlab.dev/system-name": "kept"}, "namespaces": [namespace]}
+
+    def grant(where: str) -> None:
+        kind_lab.kubectl("-n", where, "create", "role", "ann", "--verb=create", "--resource=processfaults")
+        kind_lab.kubectl("-n", where, "create", "rolebinding", "ann", "--role=ann", "--user=ann")
+
+    def create() -> subprocess.CompletedProcess[str]:
+        command = ["kubectl", "--context", kind_lab.context, "--as=ann", "-n", home, "create", "-f", "-"]
+        manifest = json.dumps(_pause("cross", selector, 1))
+        return subprocess.run(
+            command, input=manifest, capture_output=True, text=True, timeout=60, check=False
+        )
+
+    kind_lab.kubectl("create", "namespace", home)
+    try:
+        grant(home)
+        _deploy(kind_lab, namespace, tmp_path)
+        assert f"ann may not create processfaults in namespace {namespace}," in create().stderr
+        grant(namespace)
+        eventually("the fault is admitted", lambda: create().returncode == 0, 20)
+        eventually("it is healed", lambda: kind_lab.holds("processfault", "cross", "HealVerified", home), 20)
+        assert f"ProcessFault {home}/cross pauses kept-1" in kind_lab.kubectl(
+            "-n", namespace, "describe", "pod", "kept-1"
+        )
+    finally:
+        kind_lab.kubectl("delete", "namespace", home, "--wait=false")
+
+
+def _pause(name: str, selector: dict[str, Any], seconds: int) -> dict[str, Any]:
+    spec = {
+        "selector": selector,
+        "target": {"members": ["kept-1"]},
+        "action": "pause",
+        "duration": f"{seconds}s",
+    }
+    return {**CUT, "kind": "ProcessFault", "metadata": {"name": name}, "spec": spec}
 
 
 def _joined(lab: KindLab, member: str, namespace: str) -> bool:

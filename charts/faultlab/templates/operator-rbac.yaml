@@ -20,6 +20,11 @@ rules:
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [list, watch]
+  # Whether the cluster checks faults that name other namespaces.
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
+    resourceNames: [faultlab-cross-namespace]
+    verbs: [get]
   {{- if not .Values.operator.watchNamespaces }}
   {{- include "faultlab.operatorWatches" . | nindent 2 }}
   {{- include "faultlab.operatorRules" . | nindent 2 }}

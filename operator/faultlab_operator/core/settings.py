@@ -46,6 +46,8 @@ class Settings:
     debug: bool = False
     scenarios_dir: Path | None = None
     """Manifests that the lab's page offers to run; None: it offers none."""
+    single_user: bool = False
+    """Every user of the API server is its administrator, so faults may name any namespace."""
 
     @property
     def seen_namespaces(self) -> tuple[str, ...]:
@@ -59,7 +61,8 @@ class Settings:
     def from_environment(cls, environ: Mapping[str, str] = os.environ) -> Self:
         """POD_NAMESPACE, FAULTLAB_NAMESPACES, FAULTLAB_IMAGE, FAULTLAB_WORLD, FAULTLAB_DATA_DIR,
         POD_NAME, POD_UID, FAULTLAB_PAGES_URL, FAULTLAB_LOCUST_URL, FAULTLAB_HTTP_PORT,
-        FAULTLAB_LOCUST_PORT, FAULTLAB_KEEP_RUNS, FAULTLAB_KEEP_BYTES, FAULTLAB_KEEP_AGE, FAULTLAB_SCENARIOS.
+        FAULTLAB_LOCUST_PORT, FAULTLAB_KEEP_RUNS, FAULTLAB_KEEP_BYTES, FAULTLAB_KEEP_AGE, FAULTLAB_SCENARIOS,
+        FAULTLAB_SINGLE_USER.
 
         Raises BadSetting."""
         namespace = environ.get("POD_NAMESPACE", "")
@@ -81,6 +84,7 @@ class Settings:
             keep_bytes=size_bytes(environ, "FAULTLAB_KEEP_BYTES", "2Gi", "1Mi"),
             scenarios_dir=Path(folder) if (folder := environ.get("FAULTLAB_SCENARIOS")) else None,
             keep_age_s=age_s(environ, "FAULTLAB_KEEP_AGE", "30d", "1m"),
+            single_user=environ.get("FAULTLAB_SINGLE_USER") == "true",
         )
 
 

@@ -19,6 +19,7 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.errors import BadSpec
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.access import NamespaceAccess, crosses_namespaces
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.choosing import choose, choose_now
 from faultlab_operator.faults.continuity import AGENT_WAIT_S, Continuity
@@ -64,6 +65,7 @@ class FaultReconciler:
         self._services = services
         self._agents = agents
         self._leases = Leases(self._agents, services.clock, self._wanted)
+        self._access = NamespaceAccess(services)
         self._choosing = asyncio.Lock()
         self._continuity = Continuity(self._leases)
         self._announced: set[tuple[str, str]] = set()
@@ -79,6 +81,8 @@ class FaultReconciler:
         await asyncio.gather(*self._posting, return_exceptions=True)
 
     async def reconcile(self, key: Key) -> float | None:
+        if self._access_unknown():
+            await self._access.refresh()
         obj = self._services.cache.get(*key)
         if obj is None:
             self._leases.sync()
@@ -90,7 +94,8 @@ class FaultReconciler:
             raise BadSpec(f"{key}: {model_problem(error)}") from error
         status = fault.status
         write = Writer(self._services, obj, fault, self._posting)
-        watching = self._watches_restarts(fault)
+        refusal = self._access.refusal(obj)
+        watching = refusal is None and self._watches_restarts(fault)
         if watching:
             await self._report_restarts(fault, write)
         if status.heal_verified_at or write.is_false("HealVerified"):
@@ -101,7 +106,10 @@ class FaultReconciler:
             return None
         if not write.is_true("Selected"):
             return await self._choose(obj, fault, write)
-        if not is_wanted(obj, self._services.clock.now()):
+        if refusal is not None:
+            write.condition("Interrupted", True, refusal.reason, str(refusal))
+            await write.save("Interrupted", str(refusal), warning=True)
+        if refusal is not None or not is_wanted(obj, self._services.clock.now()):
             return await self._heal(fault, write)
         if not status.injected_at:
             return await self._inject(fault, write)
@@ -109,8 +117,13 @@ class FaultReconciler:
 
     def _on_change(self, key: Key, _before: Object | None, now: Object | None) -> None:
         """A pod that restarted under a fault is put under it at once; a deleted fault heals at once."""
-        if (key.kind == "Pod" and self._any_wanted()) or (key.kind in FAULTS and now is None):
+        matters = (key.kind == "Pod" and self._any_wanted()) or (key.kind in FAULTS and now is None)
+        if matters and not self._access_unknown():
             self._leases.sync()
+
+    def _access_unknown(self) -> bool:
+        """Until the policy has been looked up, a sync would undo the permitted faults across namespaces."""
+        return not self._access.loaded and any(map(crosses_namespaces, self._all()))
 
     def _all(self) -> list[Object]:
         return [obj for kind in FAULTS for obj in self._services.cache.list(kind)]
@@ -127,7 +140,8 @@ class FaultReconciler:
         return any(is_wanted(obj, now) for obj in self._all())
 
     def _wanted(self) -> Wanted:
-        return wanted(self._all(), self._pods_of, self._services.clock.now())
+        permitted = [obj for obj in self._all() if self._access.refusal(obj) is None]
+        return wanted(permitted, self._pods_of, self._services.clock.now())
 
     def _pods_of(self, fault: FaultResource) -> dict[str, PodAt]:
         """Where the pods that the fault touches run now."""
@@ -138,6 +152,11 @@ class FaultReconciler:
         if heal_asked(obj):
             await write.refuse("Cancelled", "ended before it began")
             return None
+        if crosses_namespaces(obj):
+            await self._access.refresh()
+        if refusal := self._access.refusal(obj):
+            await write.refuse(refusal.reason, str(refusal))
+            return TRY_AGAIN_S
         async with self._choosing:
             try:
                 status = await choose(self._services, self._agents, fault)

@@ -64,7 +64,8 @@ class Selector(Model):
     namespaces: list[Name] | None = Field(
         default=None,
         max_length=4,
-        description="Where to look for labelSelectors; the fault's own by default.",
+        description="Where to look for labelSelectors; the fault's own by default. To name another "
+        "namespace you need the right to create this kind of fault there.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (

@@ -22,6 +22,7 @@ OBSTACLES = frozenset(
     {
         "HealNotProven",
         "NamespaceNotEnabled",
+        "NoConsent",
         "NoLeader",
         "NodeCannot",
         "NoSystem",

@@ -19,6 +19,8 @@ class ResourceInfo(NamedTuple):
         return wire.path(self.api_version, self.plural, within, name, subresource)
 
 
+_ADMISSION: Final = "admissionregistration.k8s.io/v1"
+
 RESOURCES: Final[dict[str, ResourceInfo]] = {
     **{kind: ResourceInfo(API_VERSION, model.plural) for kind, model in KINDS.items()},
     "Namespace": ResourceInfo("v1", "namespaces", namespaced=False),
@@ -32,6 +34,10 @@ RESOURCES: Final[dict[str, ResourceInfo]] = {
     "StatefulSet": ResourceInfo("apps/v1", "statefulsets"),
     "Deployment": ResourceInfo("apps/v1", "deployments"),
     "PodDisruptionBudget": ResourceInfo("policy/v1", "poddisruptionbudgets"),
+    "ValidatingAdmissionPolicy": ResourceInfo(_ADMISSION, "validatingadmissionpolicies", namespaced=False),
+    "ValidatingAdmissionPolicyBinding": ResourceInfo(
+        _ADMISSION, "validatingadmissionpolicybindings", namespaced=False
+    ),
 }
 
 WATCHED: Final = (*KINDS, "Namespace", "StatefulSet", "Pod")

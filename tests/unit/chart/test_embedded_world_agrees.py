@@ -13,6 +13,7 @@ LIMITS = "the embedded world has no limits to give and no need to be confined: i
 
 OPERATOR_DIFFERS = {
     "env FAULTLAB_WORLD": "a label for verdicts",
+    "env FAULTLAB_SINGLE_USER": "the embedded world has one user, its administrator",
     "env FAULTLAB_NAMESPACES": "empty in the chart: all namespaces, as without it",
     "env FAULTLAB_SCENARIOS": "the image says by itself where its library is",
     "env FAULTLAB_PAGES_URL": BROWSERS,

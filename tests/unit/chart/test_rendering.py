@@ -102,6 +102,7 @@ def test_volume_of_the_runs_stays_and_can_be_done_without() -> None:
 
 def test_every_namespaced_object_names_its_namespace_and_its_release() -> None:
     cluster_wide = {"Namespace", "CustomResourceDefinition", "ClusterRole", "ClusterRoleBinding"}
+    cluster_wide |= {"ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
     for obj in render(EVERYTHING, namespace="elsewhere"):
         metadata = obj["metadata"]
         if obj["kind"] in cluster_wide:
@@ -109,6 +110,16 @@ def test_every_namespaced_object_names_its_namespace_and_its_release() -> None:
         else:
             assert metadata["namespace"] in ("elsewhere", "lab-1", "lab-2"), metadata
         assert metadata["labels"]["app.kubernetes.io/part-of"] == "faultlab"
+
+
+def test_admission_policy_is_left_out_only_on_request_or_where_kubernetes_has_none() -> None:
+    def has_policy(values: dict[str, Any], *arguments: str) -> bool:
+        objects = render({"crds": {"enabled": False}, **values}, *arguments)
+        return "ValidatingAdmissionPolicy" in {each["kind"] for each in objects}
+
+    assert has_policy({"admissionPolicy": None}, "--kube-version", "1.30.2-eks-1")
+    assert not has_policy({"admissionPolicy": {"enabled": False}})
+    assert not has_policy({}, "--kube-version", "1.29.9")
 
 
 def test_nothing_secret_is_rendered() -> None:

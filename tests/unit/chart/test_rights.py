@@ -35,6 +35,9 @@ CLUSTER_WIDE = {
     f"{verb} {kind}"
     for verb in ("list", "watch")
     for kind in ("namespaces", "customresourcedefinitions.apiextensions.k8s.io")
+} | {
+    f"get {kind}.admissionregistration.k8s.io faultlab-cross-namespace"
+    for kind in ("validatingadmissionpolicies", "validatingadmissionpolicybindings")
 }
 AT_HOME = {
     "create leases.coordination.k8s.io",

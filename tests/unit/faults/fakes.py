@@ -24,6 +24,7 @@ from faultlab_chaos.contract.wire import (
 )
 from faultlab_operator.core import Cache, Key, Services, Settings, SystemClock, rfc3339
 from faultlab_operator.core.clock import Clock
+from faultlab_operator.errors import NotFound
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.kube.merge import merge_patch
 
@@ -44,6 +45,11 @@ class FakeKube:
 
     async def list(self, kind: str, namespace: str, labels: Mapping[str, str]) -> "list[Mapping[str, Any]]":
         return [*self.cache.list(kind, namespace, labels), *self.strangers]
+
+    async def get(self, kind: str, namespace: str, name: str) -> Mapping[str, Any]:
+        if found := self.cache.get(kind, namespace, name):
+            return found
+        raise NotFound(404, "NotFound", f"no {kind} {name}")
 
     async def apply(self, obj: Mapping[str, Any], **_: Any) -> dict[str, Any]:
         metadata = obj["metadata"]
@@ -299,6 +305,13 @@ class Lab:
             }
         )
         return Key("NetworkPartition", NAMESPACE, name)
+
+    def install_policy(self, created: str = "2020-01-01T00:00:00Z", action: str = "Deny") -> None:
+        """The chart's admission policy, as the operator sees it."""
+        metadata = {"name": "faultlab-cross-namespace", "namespace": "", "creationTimestamp": created}
+        spec = {"validationActions": [action]}
+        self.kube._put({"kind": "ValidatingAdmissionPolicy", "metadata": metadata})
+        self.kube._put({"kind": "ValidatingAdmissionPolicyBinding", "metadata": metadata, "spec": spec})
 
     def status(self, key: Key) -> dict[str, Any]:
         obj = self.cache.get(*key)

@@ -32,6 +32,7 @@ def _elsewhere(lab: Lab) -> None:
         labels = {"app.kubernetes.io/component": "member", "faultlab.dev/system-name": "other"}
         metadata = {"name": name, "namespace": "else", "uid": f"else-{name}", "labels": labels}
         lab.kube._put({**pod, "metadata": metadata})
+    lab.install_policy()
 
 
 BY_NAME = {"faultlab.dev/system-name": "demo"}

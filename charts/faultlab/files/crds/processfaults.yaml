@@ -82,7 +82,8 @@ spec:
                         rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                     maxItems: 4
                     type: array
-                    description: Where to look for labelSelectors; the fault's own by default.
+                    description: Where to look for labelSelectors; the fault's own by default. To name
+                      another namespace you need the right to create this kind of fault there.
                 type: object
                 x-kubernetes-validations:
                 - message: 'write either system: {kind: RaftCluster, name: NAME} or labelSelectors, one

@@ -149,7 +149,8 @@ spec:
                         rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                     maxItems: 4
                     type: array
-                    description: Where to look for labelSelectors; the fault's own by default.
+                    description: Where to look for labelSelectors; the fault's own by default. To name
+                      another namespace you need the right to create this kind of fault there.
                 type: object
                 x-kubernetes-validations:
                 - message: 'write either system: {kind: RaftCluster, name: NAME} or labelSelectors, one
@@ -2031,7 +2032,8 @@ spec:
                         rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                     maxItems: 4
                     type: array
-                    description: Where to look for labelSelectors; the fault's own by default.
+                    description: Where to look for labelSelectors; the fault's own by default. To name
+                      another namespace you need the right to create this kind of fault there.
                 type: object
                 x-kubernetes-validations:
                 - message: 'write either system: {kind: RaftCluster, name: NAME} or labelSelectors, one
@@ -2901,7 +2903,8 @@ spec:
                         rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                     maxItems: 4
                     type: array
-                    description: Where to look for labelSelectors; the fault's own by default.
+                    description: Where to look for labelSelectors; the fault's own by default. To name
+                      another namespace you need the right to create this kind of fault there.
                 type: object
                 x-kubernetes-validations:
                 - message: 'write either system: {kind: RaftCluster, name: NAME} or labelSelectors, one
@@ -5799,6 +5802,11 @@ rules:
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [list, watch]
+  # Whether the cluster checks faults that name other namespaces.
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
+    resourceNames: [faultlab-cross-namespace]
+    verbs: [get]
   - apiGroups: [faultlab.dev]
     resources: [clockfaults, existingsystems, loadtests, lockcomparisons, networkpartitions, paxosgroups, processfaults, raftclusters, scenarios, shardedstores]
     verbs: [list, watch]
@@ -6229,6 +6237,271 @@ spec:
         - name: tmp
           emptyDir: {}
 ---
+# Source: faultlab/templates/admission.yaml
+# A fault may name another namespace only if its author may create that kind of fault there too.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: faultlab-cross-namespace
+  labels:
+    app.kubernetes.io/name: faultlab-operator
+    app.kubernetes.io/part-of: faultlab
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: faultlab-0.1.0
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [faultlab.dev]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE]
+        resources:
+          - clockfaults
+          - clockfaults/status
+          - networkpartitions
+          - networkpartitions/status
+          - processfaults
+          - processfaults/status
+          - scenarios
+          - scenarios/status
+  matchConditions:
+    # The operator creates the faults of Scenarios, which were checked themselves.
+    - name: not-the-operator
+      expression: request.userInfo.username != 'system:serviceaccount:faultlab-system:faultlab-operator'
+    # Administrators, and the garbage collector, which removes finalizers and owner references.
+    - name: not-allowed-everywhere
+      expression: "!authorizer.group('faultlab.dev').resource('*').check(request.operation.lowerAscii()).allowed()"
+  variables:
+    - name: plurals
+      expression: '{"ClockFault":"clockfaults","NetworkPartition":"networkpartitions","ProcessFault":"processfaults"}'
+    - name: faults
+      expression: >-
+        request.kind.kind == 'Scenario' ? dyn(object).spec.?timeline.orValue([]).map(e, e.fault) : [dyn(object)]
+    # Each is RESOURCE/NAMESPACE. Joined and split again, because CEL has no flatten() in Kubernetes 1.30.
+    - name: targets
+      expression: >-
+        variables.faults
+        .filter(f, type(f.spec.?selector.?namespaces.orValue(null)) == list)
+        .map(f, f.spec.selector.namespaces.filter(n, n != request.namespace)
+        .map(n, variables.plurals[f.kind] + '/' + string(n)).join(' '))
+        .join(' ').split(' ').filter(t, t != '')
+  validations:
+    # The operator injects what a fault's status says, down to the ids of containers.
+    - expression: request.kind.kind == 'Scenario' || request.?subResource.orValue('') != 'status'
+      reason: Forbidden
+      message: only the operator writes the status of a fault
+    - expression: size(variables.targets) <= 64
+      message: a fault may name at most 4 namespaces
+    # One validation for each target: the cost limit of an expression allows only two calls of the authorizer.
+    - expression: size(variables.targets) <= 0 || variables.targets.indexOf(variables.targets[0]) < 0 || authorizer.group('faultlab.dev').resource(variables.targets[0].split('/')[0]).namespace(variables.targets[0].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[0].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 1 || variables.targets.indexOf(variables.targets[1]) < 1 || authorizer.group('faultlab.dev').resource(variables.targets[1].split('/')[0]).namespace(variables.targets[1].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[1].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 2 || variables.targets.indexOf(variables.targets[2]) < 2 || authorizer.group('faultlab.dev').resource(variables.targets[2].split('/')[0]).namespace(variables.targets[2].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[2].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 3 || variables.targets.indexOf(variables.targets[3]) < 3 || authorizer.group('faultlab.dev').resource(variables.targets[3].split('/')[0]).namespace(variables.targets[3].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[3].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 4 || variables.targets.indexOf(variables.targets[4]) < 4 || authorizer.group('faultlab.dev').resource(variables.targets[4].split('/')[0]).namespace(variables.targets[4].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[4].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 5 || variables.targets.indexOf(variables.targets[5]) < 5 || authorizer.group('faultlab.dev').resource(variables.targets[5].split('/')[0]).namespace(variables.targets[5].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[5].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 6 || variables.targets.indexOf(variables.targets[6]) < 6 || authorizer.group('faultlab.dev').resource(variables.targets[6].split('/')[0]).namespace(variables.targets[6].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[6].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 7 || variables.targets.indexOf(variables.targets[7]) < 7 || authorizer.group('faultlab.dev').resource(variables.targets[7].split('/')[0]).namespace(variables.targets[7].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[7].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 8 || variables.targets.indexOf(variables.targets[8]) < 8 || authorizer.group('faultlab.dev').resource(variables.targets[8].split('/')[0]).namespace(variables.targets[8].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[8].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 9 || variables.targets.indexOf(variables.targets[9]) < 9 || authorizer.group('faultlab.dev').resource(variables.targets[9].split('/')[0]).namespace(variables.targets[9].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[9].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 10 || variables.targets.indexOf(variables.targets[10]) < 10 || authorizer.group('faultlab.dev').resource(variables.targets[10].split('/')[0]).namespace(variables.targets[10].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[10].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 11 || variables.targets.indexOf(variables.targets[11]) < 11 || authorizer.group('faultlab.dev').resource(variables.targets[11].split('/')[0]).namespace(variables.targets[11].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[11].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 12 || variables.targets.indexOf(variables.targets[12]) < 12 || authorizer.group('faultlab.dev').resource(variables.targets[12].split('/')[0]).namespace(variables.targets[12].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[12].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 13 || variables.targets.indexOf(variables.targets[13]) < 13 || authorizer.group('faultlab.dev').resource(variables.targets[13].split('/')[0]).namespace(variables.targets[13].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[13].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 14 || variables.targets.indexOf(variables.targets[14]) < 14 || authorizer.group('faultlab.dev').resource(variables.targets[14].split('/')[0]).namespace(variables.targets[14].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[14].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 15 || variables.targets.indexOf(variables.targets[15]) < 15 || authorizer.group('faultlab.dev').resource(variables.targets[15].split('/')[0]).namespace(variables.targets[15].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[15].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 16 || variables.targets.indexOf(variables.targets[16]) < 16 || authorizer.group('faultlab.dev').resource(variables.targets[16].split('/')[0]).namespace(variables.targets[16].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[16].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 17 || variables.targets.indexOf(variables.targets[17]) < 17 || authorizer.group('faultlab.dev').resource(variables.targets[17].split('/')[0]).namespace(variables.targets[17].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[17].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 18 || variables.targets.indexOf(variables.targets[18]) < 18 || authorizer.group('faultlab.dev').resource(variables.targets[18].split('/')[0]).namespace(variables.targets[18].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[18].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 19 || variables.targets.indexOf(variables.targets[19]) < 19 || authorizer.group('faultlab.dev').resource(variables.targets[19].split('/')[0]).namespace(variables.targets[19].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[19].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 20 || variables.targets.indexOf(variables.targets[20]) < 20 || authorizer.group('faultlab.dev').resource(variables.targets[20].split('/')[0]).namespace(variables.targets[20].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[20].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 21 || variables.targets.indexOf(variables.targets[21]) < 21 || authorizer.group('faultlab.dev').resource(variables.targets[21].split('/')[0]).namespace(variables.targets[21].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[21].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 22 || variables.targets.indexOf(variables.targets[22]) < 22 || authorizer.group('faultlab.dev').resource(variables.targets[22].split('/')[0]).namespace(variables.targets[22].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[22].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 23 || variables.targets.indexOf(variables.targets[23]) < 23 || authorizer.group('faultlab.dev').resource(variables.targets[23].split('/')[0]).namespace(variables.targets[23].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[23].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 24 || variables.targets.indexOf(variables.targets[24]) < 24 || authorizer.group('faultlab.dev').resource(variables.targets[24].split('/')[0]).namespace(variables.targets[24].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[24].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 25 || variables.targets.indexOf(variables.targets[25]) < 25 || authorizer.group('faultlab.dev').resource(variables.targets[25].split('/')[0]).namespace(variables.targets[25].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[25].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 26 || variables.targets.indexOf(variables.targets[26]) < 26 || authorizer.group('faultlab.dev').resource(variables.targets[26].split('/')[0]).namespace(variables.targets[26].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[26].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 27 || variables.targets.indexOf(variables.targets[27]) < 27 || authorizer.group('faultlab.dev').resource(variables.targets[27].split('/')[0]).namespace(variables.targets[27].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[27].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 28 || variables.targets.indexOf(variables.targets[28]) < 28 || authorizer.group('faultlab.dev').resource(variables.targets[28].split('/')[0]).namespace(variables.targets[28].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[28].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 29 || variables.targets.indexOf(variables.targets[29]) < 29 || authorizer.group('faultlab.dev').resource(variables.targets[29].split('/')[0]).namespace(variables.targets[29].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[29].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 30 || variables.targets.indexOf(variables.targets[30]) < 30 || authorizer.group('faultlab.dev').resource(variables.targets[30].split('/')[0]).namespace(variables.targets[30].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[30].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 31 || variables.targets.indexOf(variables.targets[31]) < 31 || authorizer.group('faultlab.dev').resource(variables.targets[31].split('/')[0]).namespace(variables.targets[31].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[31].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 32 || variables.targets.indexOf(variables.targets[32]) < 32 || authorizer.group('faultlab.dev').resource(variables.targets[32].split('/')[0]).namespace(variables.targets[32].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[32].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 33 || variables.targets.indexOf(variables.targets[33]) < 33 || authorizer.group('faultlab.dev').resource(variables.targets[33].split('/')[0]).namespace(variables.targets[33].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[33].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 34 || variables.targets.indexOf(variables.targets[34]) < 34 || authorizer.group('faultlab.dev').resource(variables.targets[34].split('/')[0]).namespace(variables.targets[34].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[34].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 35 || variables.targets.indexOf(variables.targets[35]) < 35 || authorizer.group('faultlab.dev').resource(variables.targets[35].split('/')[0]).namespace(variables.targets[35].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[35].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 36 || variables.targets.indexOf(variables.targets[36]) < 36 || authorizer.group('faultlab.dev').resource(variables.targets[36].split('/')[0]).namespace(variables.targets[36].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[36].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 37 || variables.targets.indexOf(variables.targets[37]) < 37 || authorizer.group('faultlab.dev').resource(variables.targets[37].split('/')[0]).namespace(variables.targets[37].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[37].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 38 || variables.targets.indexOf(variables.targets[38]) < 38 || authorizer.group('faultlab.dev').resource(variables.targets[38].split('/')[0]).namespace(variables.targets[38].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[38].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 39 || variables.targets.indexOf(variables.targets[39]) < 39 || authorizer.group('faultlab.dev').resource(variables.targets[39].split('/')[0]).namespace(variables.targets[39].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[39].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 40 || variables.targets.indexOf(variables.targets[40]) < 40 || authorizer.group('faultlab.dev').resource(variables.targets[40].split('/')[0]).namespace(variables.targets[40].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[40].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 41 || variables.targets.indexOf(variables.targets[41]) < 41 || authorizer.group('faultlab.dev').resource(variables.targets[41].split('/')[0]).namespace(variables.targets[41].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[41].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 42 || variables.targets.indexOf(variables.targets[42]) < 42 || authorizer.group('faultlab.dev').resource(variables.targets[42].split('/')[0]).namespace(variables.targets[42].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[42].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 43 || variables.targets.indexOf(variables.targets[43]) < 43 || authorizer.group('faultlab.dev').resource(variables.targets[43].split('/')[0]).namespace(variables.targets[43].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[43].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 44 || variables.targets.indexOf(variables.targets[44]) < 44 || authorizer.group('faultlab.dev').resource(variables.targets[44].split('/')[0]).namespace(variables.targets[44].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[44].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 45 || variables.targets.indexOf(variables.targets[45]) < 45 || authorizer.group('faultlab.dev').resource(variables.targets[45].split('/')[0]).namespace(variables.targets[45].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[45].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 46 || variables.targets.indexOf(variables.targets[46]) < 46 || authorizer.group('faultlab.dev').resource(variables.targets[46].split('/')[0]).namespace(variables.targets[46].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[46].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 47 || variables.targets.indexOf(variables.targets[47]) < 47 || authorizer.group('faultlab.dev').resource(variables.targets[47].split('/')[0]).namespace(variables.targets[47].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[47].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 48 || variables.targets.indexOf(variables.targets[48]) < 48 || authorizer.group('faultlab.dev').resource(variables.targets[48].split('/')[0]).namespace(variables.targets[48].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[48].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 49 || variables.targets.indexOf(variables.targets[49]) < 49 || authorizer.group('faultlab.dev').resource(variables.targets[49].split('/')[0]).namespace(variables.targets[49].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[49].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 50 || variables.targets.indexOf(variables.targets[50]) < 50 || authorizer.group('faultlab.dev').resource(variables.targets[50].split('/')[0]).namespace(variables.targets[50].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[50].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 51 || variables.targets.indexOf(variables.targets[51]) < 51 || authorizer.group('faultlab.dev').resource(variables.targets[51].split('/')[0]).namespace(variables.targets[51].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[51].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 52 || variables.targets.indexOf(variables.targets[52]) < 52 || authorizer.group('faultlab.dev').resource(variables.targets[52].split('/')[0]).namespace(variables.targets[52].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[52].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 53 || variables.targets.indexOf(variables.targets[53]) < 53 || authorizer.group('faultlab.dev').resource(variables.targets[53].split('/')[0]).namespace(variables.targets[53].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[53].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 54 || variables.targets.indexOf(variables.targets[54]) < 54 || authorizer.group('faultlab.dev').resource(variables.targets[54].split('/')[0]).namespace(variables.targets[54].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[54].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 55 || variables.targets.indexOf(variables.targets[55]) < 55 || authorizer.group('faultlab.dev').resource(variables.targets[55].split('/')[0]).namespace(variables.targets[55].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[55].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 56 || variables.targets.indexOf(variables.targets[56]) < 56 || authorizer.group('faultlab.dev').resource(variables.targets[56].split('/')[0]).namespace(variables.targets[56].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[56].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 57 || variables.targets.indexOf(variables.targets[57]) < 57 || authorizer.group('faultlab.dev').resource(variables.targets[57].split('/')[0]).namespace(variables.targets[57].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[57].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 58 || variables.targets.indexOf(variables.targets[58]) < 58 || authorizer.group('faultlab.dev').resource(variables.targets[58].split('/')[0]).namespace(variables.targets[58].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[58].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 59 || variables.targets.indexOf(variables.targets[59]) < 59 || authorizer.group('faultlab.dev').resource(variables.targets[59].split('/')[0]).namespace(variables.targets[59].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[59].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 60 || variables.targets.indexOf(variables.targets[60]) < 60 || authorizer.group('faultlab.dev').resource(variables.targets[60].split('/')[0]).namespace(variables.targets[60].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[60].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 61 || variables.targets.indexOf(variables.targets[61]) < 61 || authorizer.group('faultlab.dev').resource(variables.targets[61].split('/')[0]).namespace(variables.targets[61].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[61].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 62 || variables.targets.indexOf(variables.targets[62]) < 62 || authorizer.group('faultlab.dev').resource(variables.targets[62].split('/')[0]).namespace(variables.targets[62].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[62].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+    - expression: size(variables.targets) <= 63 || variables.targets.indexOf(variables.targets[63]) < 63 || authorizer.group('faultlab.dev').resource(variables.targets[63].split('/')[0]).namespace(variables.targets[63].split('/')[1]).check('create').allowed()
+      reason: Forbidden
+      messageExpression: request.userInfo.username + ' may not create ' + variables.targets[63].replace('/', ' in namespace ') + ', so selector.namespaces may not name it'
+---
+# Source: faultlab/templates/admission.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: faultlab-cross-namespace
+  labels:
+    app.kubernetes.io/name: faultlab-operator
+    app.kubernetes.io/part-of: faultlab
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: faultlab-0.1.0
+spec:
+  policyName: faultlab-cross-namespace
+  validationActions: [Deny]
+---
 # Source: faultlab/templates/tests/check.yaml
 apiVersion: v1
 kind: ServiceAccount
@@ -6361,6 +6634,9 @@ spec:
           def get(url: str, **headers: str) -> bytes:
               authority = ACCOUNT / "ca.crt"
               context = ssl.create_default_context(cafile=str(authority)) if url.startswith("https:") else None
+              if context is not None:
+                  # Python 3.13's strict checks reject the CAs of older EKS and MicroK8s clusters; kubectl accepts them.
+                  context.verify_flags &= ~ssl.VERIFY_X509_STRICT
               try:
                   request = urllib.request.Request(url, headers=headers)
                   with urllib.request.urlopen(request, timeout=5, context=context) as response:

@@ -1,0 +1,116 @@
+"""Whether a fault may affect a namespace other than its own (docs/decisions/0025).
+
+The operator does not know who wrote a fault. The chart's admission policy does, and asks the cluster's
+authorizer. A fault that the policy has not checked needs the consent of each namespace that it names.
+"""
+
+from datetime import datetime, timedelta
+from typing import Final
+
+from faultlab_operator.core import Services
+from faultlab_operator.core.cache import Object
+from faultlab_operator.core.clock import parse_rfc3339
+from faultlab_operator.errors import NotFound, Refused
+from faultlab_operator.faults.errors import Refusal
+from faultlab_operator.faults.scope import check_namespace
+from faultlab_operator.faults.standing import namespace_of
+
+POLICY: Final = "faultlab-cross-namespace"
+"""The name of the ValidatingAdmissionPolicy and of its binding."""
+CONSENT: Final = "faultlab.dev/allow-faults-from"
+"""An annotation of a namespace: other namespaces, separated by commas, or `*`."""
+POLICY_DELAY: Final = timedelta(seconds=3)
+"""An API server loads new policies once a second, and creation times are rounded down to seconds."""
+
+
+def crosses_namespaces(fault: Object) -> bool:
+    """Whether its spec or its status names another namespace."""
+    return {*_named(fault), namespace_of(fault)} != {fault["metadata"]["namespace"]}
+
+
+class NamespaceAccess:
+    """Decides by the admission policy as `refresh` last found it."""
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._enforced_since: datetime | None = None
+        self.loaded = False
+
+    async def refresh(self) -> None:
+        """Looks up since when the policy has been enforced. Raises Unavailable."""
+        if not self._services.settings.single_user:
+            self._enforced_since = await self._find_policy()
+        self.loaded = True
+
+    def refusal(self, fault: Object) -> Refusal | None:
+        """Why the fault may not affect the namespaces that it names; None if it may."""
+        if not crosses_namespaces(fault):
+            return None
+        own, named = fault["metadata"]["namespace"], _named(fault)
+        pinned = (fault.get("status") or {}).get("namespace")
+        if pinned and pinned not in named:
+            return Refusal(
+                "NamespaceNotSelected", f"its status names namespace {pinned}, but its spec does not"
+            )
+        for namespace in named:
+            try:
+                check_namespace(namespace, self._services.cache)
+            except Refusal as error:
+                return error
+            if namespace != own and not self._was_checked(fault):
+                allowed = self._allowed_by(namespace)
+                if not allowed & {own, "*"}:
+                    return self._no_consent(own, namespace, allowed)
+        return None
+
+    async def _find_policy(self) -> datetime | None:
+        try:
+            policy = await self._services.kube.get("ValidatingAdmissionPolicy", "", POLICY)
+            binding = await self._services.kube.get("ValidatingAdmissionPolicyBinding", "", POLICY)
+        except (NotFound, Refused):
+            return None
+        if "Deny" not in binding["spec"]["validationActions"]:
+            return None
+        return max(_created(policy), _created(binding)) + POLICY_DELAY
+
+    def _was_checked(self, fault: Object) -> bool:
+        """The operator itself creates a Scenario's faults, so the Scenario must have been checked as well."""
+        if self._services.settings.single_user:
+            return True
+        since, metadata = self._enforced_since, fault["metadata"]
+        if since is None:
+            return False
+        for owner in metadata.get("ownerReferences") or ():
+            if owner["kind"] == "Scenario":
+                scenario = self._services.cache.get("Scenario", metadata["namespace"], owner["name"])
+                if (
+                    scenario is None
+                    or scenario["metadata"]["uid"] != owner["uid"]
+                    or _created(scenario) < since
+                ):
+                    return False
+        return _created(fault) >= since
+
+    def _allowed_by(self, namespace: str) -> set[str]:
+        metadata = (self._services.cache.get("Namespace", "", namespace) or {}).get("metadata") or {}
+        return set((metadata.get("annotations") or {}).get(CONSENT, "").replace(",", " ").split())
+
+    def _no_consent(self, own: str, namespace: str, allowed: set[str]) -> Refusal:
+        why, remedy = f"the admission policy {POLICY} is not in force", f"create the fault in {namespace}"
+        if self._enforced_since is not None:
+            why, remedy = f"it is older than the admission policy {POLICY}", "delete it and apply it again"
+        return Refusal(
+            "NoConsent",
+            f"nobody has checked that its author may inject faults in namespace {namespace} ({why}): "
+            f"{remedy}, or have that namespace consent with `kubectl annotate --overwrite namespace {namespace} "
+            f"{CONSENT}={','.join(sorted({*allowed, own}))}`",
+        )
+
+
+def _named(fault: Object) -> list[str]:
+    selector = (fault.get("spec") or {}).get("selector") or {}
+    return list(selector.get("namespaces") or [fault["metadata"]["namespace"]])
+
+
+def _created(obj: Object) -> datetime:
+    return parse_rfc3339(obj["metadata"]["creationTimestamp"])
