@@ -33,6 +33,12 @@ fail() {
   exit 1
 }
 
+# The log without Go's stack traces (a function, then its indented file and line) and kubeadm's debug lines.
+readable_log() {
+  sed -E -e '$!N' -e '/\n[[:space:]]+[^[:space:]]+\.(go|s):[0-9]+/d' -e P -e D "$LOG" |
+    sed -E '/^(I[0-9]{4} |goroutine [0-9]+ |Stack Trace:|$)/d'
+}
+
 # step TEXT COMMAND...: one line with the seconds it took; what the command says goes to the log.
 step() {
   local text=$1 from=$SECONDS
@@ -44,7 +50,7 @@ step() {
     return 0
   fi
   printf 'failed after %d s\n' $((SECONDS - from))
-  tail -n 25 "$LOG" | sed 's/^/    /' >&2
+  readable_log | tail -n 25 | sed 's/^/    /' >&2
   say "  all of it: $LOG" >&2
   return 1
 }
@@ -144,7 +150,20 @@ kind_configuration() {
 
 create_cluster() {
   kind_configuration "$1" "$2" |
-    kind create cluster --name "$CLUSTER" --config - ${KIND_NODE_IMAGE:+--image "$KIND_NODE_IMAGE"} --wait 120s
+    kind create cluster --name "$CLUSTER" --config - ${KIND_NODE_IMAGE:+--image "$KIND_NODE_IMAGE"} --wait 120s --retain
+}
+
+# kind has kept the nodes (--retain). Once their logs are saved they are removed, so that the next attempt starts clean.
+explain_failed_creation() {
+  local folder
+  folder=$RESULTS/logs-$CLUSTER-$(date +%Y%m%d-%H%M%S)/nodes
+  sed -n 's/^ERROR: /  kind says: /p' "$LOG" >&2
+  cluster_exists || fail "  no node was started; to try again:  make kind-up"
+  kind export logs "$folder" --name "$CLUSTER" >>"$LOG" 2>&1 ||
+    fail "  not all logs could be saved in $folder, so the nodes are kept:  docker logs $CLUSTER-control-plane" \
+      "  to try again:  make kind-down kind-up"
+  kind delete cluster --name "$CLUSTER" >>"$LOG" 2>&1 || true
+  fail "  the nodes' logs: $folder (start with kubelet.log and serial.log)" "  to try again:  make kind-up"
 }
 
 # The cluster, new or as it was. A kubeconfig that does not know it yet is told.
@@ -154,7 +173,7 @@ ensure_cluster() {
     free_port "$pages" "the lab's pages" FAULTLAB_PAGES_PORT
     free_port "$locust" "Locust's page" FAULTLAB_LOCUST_PORT
     half_made=1
-    step "making the cluster $CLUSTER" create_cluster "$pages" "$locust"
+    step "making the cluster $CLUSTER" create_cluster "$pages" "$locust" || explain_failed_creation
     half_made=
     return
   fi

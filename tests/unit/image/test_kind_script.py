@@ -49,7 +49,9 @@ case "$name $*" in
   "kind get clusters") cat "$STATE/clusters" 2>/dev/null ;;
   "kind create cluster"*)
     cat >"$STATE/config"; echo "$4" >>"$STATE/clusters"
+    [ -z "$KIND_SAYS" ] || { echo "$KIND_SAYS"; exit 1; }
     [ -z "$SLOW" ] || { touch "$STATE/creating"; sleep 30; } ;;
+  "kind export logs"*) [ -z "$EXPORT_FAILS" ] ;;
   "kind delete cluster"*) rm -f "$STATE/clusters" ;;
   "kubectl "*" wait "*) [ -z "$NODES_DOWN" ] || { echo "timed out waiting"; exit 1; } ;;
   "kubectl "*" --page") echo "$LINK" ;;
@@ -137,6 +139,32 @@ def taken_port() -> Iterator[int]:
 @pytest.fixture
 def bench(tmp_path: Path) -> Bench:
     return Bench(tmp_path)
+
+
+KUBEADM_FAILS = (
+    "ERROR: failed to create cluster: failed to init node with kubeadm\n"
+    "error execution phase wait-control-plane: the kubelet is not healthy\n"
+    + "I0101 10:00:00.000000 199 round_trippers.go:632] Response\n" * 30
+    + "github.com/spf13/cobra.(*Command).execute\n\tgithub.com/spf13/cobra@v1.9.1/command.go:1015\n" * 15
+    + "runtime.goexit\n\truntime/asm_amd64.s:1700"
+)
+
+
+def test_a_cluster_that_fails_to_start_shows_the_cause_and_leaves_its_logs(bench: Bench) -> None:
+    code, output = bench.run("up", KIND_SAYS=KUBEADM_FAILS)
+    assert code == 1
+    assert "the kubelet is not healthy" in output
+    assert not [word for word in ("cobra", "goexit", ".go:", ".s:") if word in output], output
+    assert "--retain" in bench.calls("kind create")[0]
+    export, delete = bench.calls("kind")[-2:]
+    assert f"the nodes' logs: {export.removeprefix('kind export logs ').split()[0]}" in output
+    assert delete.startswith("kind delete")
+
+
+def test_nodes_whose_logs_cannot_be_saved_are_kept(bench: Bench) -> None:
+    code, output = bench.run("up", KIND_SAYS=KUBEADM_FAILS, EXPORT_FAILS="1")
+    assert (code, bench.calls("kind delete")) == (1, [])
+    assert "make kind-down kind-up" in output
 
 
 def test_up_makes_builds_loads_installs_in_this_order(bench: Bench) -> None:
