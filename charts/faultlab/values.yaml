@@ -6,7 +6,7 @@ image:
   # -- The lab's image: operator, agent, members and load all run from it. Docker's short form, or with a
   # registry's name in front (registry.example.com/team/faultlab).
   repository: faultlab/faultlab
-  # -- Tag; empty means the chart's appVersion.
+  # -- Tag; empty means the chart's appVersion. In a values file, quote a tag that YAML would change: "1.10", "0123456".
   tag: ""
   # -- sha256:... of the image; goes before the tag where given.
   digest: ""

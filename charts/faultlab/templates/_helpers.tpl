@@ -1,9 +1,23 @@
+{{/* A scalar as text. Helm reads the numbers of a values file as floats, and would print 5678444 as 5.678444e+06. */}}
+{{- define "faultlab.text" -}}
+{{ if kindIs "float64" . }}{{ int64 . }}{{ else }}{{ . }}{{ end }}
+{{- end -}}
+
+{{/* Labels, annotations or a node selector: Kubernetes accepts only strings as their values. */}}
+{{- define "faultlab.strings" -}}
+{{- $strings := dict -}}
+{{- range $key, $value := . -}}
+{{- $_ := set $strings $key (include "faultlab.text" $value) -}}
+{{- end -}}
+{{ toYaml $strings }}
+{{- end -}}
+
 {{/* The image of every pod of the lab. */}}
 {{- define "faultlab.image" -}}
 {{- if .Values.image.digest -}}
 {{ .Values.image.repository }}@{{ .Values.image.digest }}
 {{- else -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{ .Values.image.repository }}:{{ include "faultlab.text" .Values.image.tag | default .Chart.AppVersion }}
 {{- end -}}
 {{- end -}}
 

@@ -18,11 +18,11 @@ spec:
       labels:
         {{- include "faultlab.labels" (list . "faultlab-agent") | nindent 8 }}
         {{- with .Values.agent.podLabels }}
-        {{- toYaml . | nindent 8 }}
+        {{- include "faultlab.strings" . | nindent 8 }}
         {{- end }}
       {{- with .Values.agent.podAnnotations }}
       annotations:
-        {{- toYaml . | nindent 8 }}
+        {{- include "faultlab.strings" . | nindent 8 }}
       {{- end }}
     spec:
       serviceAccountName: faultlab-agent
@@ -38,7 +38,7 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .Values.agent.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       containers:
         - name: agent
@@ -103,7 +103,7 @@ spec:
             type: DirectoryOrCreate  # CRI-O and Docker have none: there the agent goes by cgroups.
       {{- with .Values.agent.nodeSelector }}
       nodeSelector:
-        {{- toYaml . | nindent 8 }}
+        {{- include "faultlab.strings" . | nindent 8 }}
       {{- end }}
       {{- with .Values.agent.affinity }}
       affinity:

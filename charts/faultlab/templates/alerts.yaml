@@ -7,7 +7,7 @@ metadata:
   labels:
     {{- include "faultlab.labels" (list . "faultlab-alerts") | nindent 4 }}
     {{- with .Values.alerts.labels }}
-    {{- toYaml . | nindent 4 }}
+    {{- include "faultlab.strings" . | nindent 4 }}
     {{- end }}
 spec:
   {{- .Files.Get "files/alerts.yaml" | fromYaml | toYaml | nindent 2 }}

@@ -13,10 +13,10 @@ metadata:
 spec:
   accessModes: [ReadWriteOnce]
   {{- with .storageClassName }}
-  storageClassName: {{ . }}
+  storageClassName: {{ . | quote }}
   {{- end }}
   resources:
     requests:
-      storage: {{ .size }}
+      storage: {{ include "faultlab.text" .size }}
 {{- end }}
 {{- end }}

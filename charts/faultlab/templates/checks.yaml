@@ -3,7 +3,7 @@
 {{- if and (eq .Values.pages.service.type "ClusterIP") (or $ports.pages $ports.locust) }}
 {{- fail "pages.service.nodePorts is set, but a Service of type ClusterIP has none: set pages.service.type=NodePort too" }}
 {{- end }}
-{{- if eq .Values.image.tag "latest" }}
+{{- if eq (toString .Values.image.tag) "latest" }}
 {{- fail "image.tag=latest: nodes do not pull that anew under IfNotPresent, so operator, agents and members would be of different versions: name a version, or image.digest" }}
 {{- end }}
 {{- range .Values.namespaces }}

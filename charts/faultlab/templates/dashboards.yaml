@@ -9,11 +9,11 @@ metadata:
   labels:
     {{- include "faultlab.labels" (list $ "faultlab-dashboards") | nindent 4 }}
     {{- with $.Values.dashboards.labels }}
-    {{- toYaml . | nindent 4 }}
+    {{- include "faultlab.strings" . | nindent 4 }}
     {{- end }}
   {{- with $.Values.dashboards.annotations }}
   annotations:
-    {{- toYaml . | nindent 4 }}
+    {{- include "faultlab.strings" . | nindent 4 }}
   {{- end }}
 data:
   {{ base $path }}: |

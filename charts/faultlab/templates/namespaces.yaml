@@ -3,7 +3,7 @@
 apiVersion: v1
 kind: Namespace
 metadata:
-  name: {{ . }}
+  name: {{ . | quote }}
   labels:
     {{- include "faultlab.labels" (list $ "faultlab-systems") | nindent 4 }}
     faultlab.dev/chaos: enabled

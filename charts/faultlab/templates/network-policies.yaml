@@ -62,7 +62,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: faultlab-systems
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   labels:
     {{- include "faultlab.labels" (list $ "faultlab-systems") | nindent 4 }}
 spec:

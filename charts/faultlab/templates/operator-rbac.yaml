@@ -50,7 +50,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: faultlab-operator
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   labels:
     {{- include "faultlab.labels" (list $ "faultlab-operator") | nindent 4 }}
 rules:
@@ -61,7 +61,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: faultlab-operator
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   labels:
     {{- include "faultlab.labels" (list $ "faultlab-operator") | nindent 4 }}
 roleRef:

@@ -18,11 +18,11 @@ spec:
       labels:
         {{- include "faultlab.labels" (list . "faultlab-operator") | nindent 8 }}
         {{- with .Values.operator.podLabels }}
-        {{- toYaml . | nindent 8 }}
+        {{- include "faultlab.strings" . | nindent 8 }}
         {{- end }}
       {{- with .Values.operator.podAnnotations }}
       annotations:
-        {{- toYaml . | nindent 8 }}
+        {{- include "faultlab.strings" . | nindent 8 }}
       {{- end }}
     spec:
       serviceAccountName: faultlab-operator
@@ -33,7 +33,7 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .Values.operator.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       securityContext:
         runAsNonRoot: true
@@ -81,7 +81,7 @@ spec:
             - name: FAULTLAB_KEEP_RUNS
               value: {{ .Values.artifacts.keep.runs | quote }}
             - name: FAULTLAB_KEEP_BYTES
-              value: {{ .Values.artifacts.keep.bytes | quote }}
+              value: {{ include "faultlab.text" .Values.artifacts.keep.bytes | quote }}
             - name: FAULTLAB_KEEP_AGE
               value: {{ .Values.artifacts.keep.age | quote }}
           ports:
@@ -128,13 +128,13 @@ spec:
             claimName: faultlab-artifacts
           {{- else }}
           emptyDir:
-            sizeLimit: {{ .Values.artifacts.persistence.size }}
+            sizeLimit: {{ include "faultlab.text" .Values.artifacts.persistence.size }}
           {{- end }}
         - name: tmp
           emptyDir: {}
       {{- with .Values.operator.nodeSelector }}
       nodeSelector:
-        {{- toYaml . | nindent 8 }}
+        {{- include "faultlab.strings" . | nindent 8 }}
       {{- end }}
       {{- with .Values.operator.affinity }}
       affinity:

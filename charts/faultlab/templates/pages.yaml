@@ -7,7 +7,7 @@ metadata:
     {{- include "faultlab.labels" (list . "faultlab-operator") | nindent 4 }}
   {{- with .Values.pages.service.annotations }}
   annotations:
-    {{- toYaml . | nindent 4 }}
+    {{- include "faultlab.strings" . | nindent 4 }}
   {{- end }}
 spec:
   type: {{ .Values.pages.service.type }}

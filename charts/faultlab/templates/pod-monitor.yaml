@@ -7,7 +7,7 @@ metadata:
   labels:
     {{- include "faultlab.labels" (list . "faultlab-systems") | nindent 4 }}
     {{- with .Values.podMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
+    {{- include "faultlab.strings" . | nindent 4 }}
     {{- end }}
 spec:
   namespaceSelector:

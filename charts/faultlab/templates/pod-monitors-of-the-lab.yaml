@@ -9,7 +9,7 @@ metadata:
   labels:
     {{- include "faultlab.labels" (list $ $name) | nindent 4 }}
     {{- with $.Values.podMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
+    {{- include "faultlab.strings" . | nindent 4 }}
     {{- end }}
 spec:
   selector:

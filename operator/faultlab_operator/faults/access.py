@@ -102,7 +102,7 @@ class NamespaceAccess:
         return Refusal(
             "NoConsent",
             f"nobody has checked that its author may inject faults in namespace {namespace} ({why}): "
-            f"{remedy}, or have that namespace consent with `kubectl annotate --overwrite namespace {namespace} "
+            f"{remedy}, or give consent with `kubectl annotate --overwrite namespace {namespace} "
             f"{CONSENT}={','.join(sorted({*allowed, own}))}`",
         )
 

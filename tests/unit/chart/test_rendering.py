@@ -61,6 +61,29 @@ def test_image_is_that_of_the_version_unless_another_is_named() -> None:
     assert images({"image": {"tag": "2", "digest": digest}}) == {f"faultlab/faultlab@{digest}"}
 
 
+@pytest.mark.parametrize("source", ["file", "--set"])
+def test_numbers_keep_their_digits_as_tags_sizes_and_labels(source: str) -> None:
+    values = {
+        "image": {"tag": 5678444},
+        "artifacts": {"keep": {"bytes": 2**31}, "persistence": {"size": 2**32}},
+        "operator": {"resources": {"limits": {"memory": 2**30}}, "podLabels": {"commit": 5678444}},
+    }
+    flags = (
+        f"image.tag=5678444,artifacts.keep.bytes={2**31},artifacts.persistence.size={2**32},"
+        f"operator.resources.limits.memory={2**30},operator.podLabels.commit=5678444"
+    )
+    quick = {"crds": {"enabled": False}}
+    objects = render(values | quick) if source == "file" else render(quick, "--set", flags)
+    pod = one(objects, "Deployment", "faultlab-operator")["spec"]["template"]
+    (container,) = pod["spec"]["containers"]
+    assert container["image"] == "faultlab/faultlab:5678444"
+    assert pod["metadata"]["labels"]["commit"] == "5678444"
+    assert {"name": "FAULTLAB_KEEP_BYTES", "value": "2147483648"} in container["env"]
+    assert str(container["resources"]["limits"]["memory"]) == "1073741824"
+    claim = one(objects, "PersistentVolumeClaim", "faultlab-artifacts")
+    assert str(claim["spec"]["resources"]["requests"]["storage"]) == "4294967296"
+
+
 def test_crds_of_the_chart_are_the_generated_ones() -> None:
     files = {file.name: file.read_text() for file in (CHART / "files" / "crds").iterdir()}
     assert files == generated_crds(), "run `make generate`"
@@ -163,6 +186,7 @@ REFUSED: list[tuple[str, dict[str, Any], str]] = [
     ("a pull policy that does not exist", {"image": {"pullPolicy": "Sometimes"}}, "'IfNotPresent'"),
     ("a label that selects the pods", {"agent": {"podLabels": {"app.kubernetes.io/name": "x"}}}, "podLabels"),
     ("a relative path on the nodes", {"agent": {"runtimeRoot": "run/containerd"}}, "/agent/runtimeRoot"),
+    ("a tag that has lost digits", {"image": {"tag": 1.10}}, "/image/tag"),
     ("image latest", {"image": {"tag": "latest"}}, "name a version"),
     ("faults in Kubernetes' own namespace", {"namespaces": ["kube-system"]}, "name one of its own"),
     ("faults in the lab's own namespace", {"namespaces": [NAMESPACE]}, "name one of its own"),

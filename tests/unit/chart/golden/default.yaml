@@ -3,7 +3,7 @@
 apiVersion: v1
 kind: Namespace
 metadata:
-  name: faultlab
+  name: "faultlab"
   labels:
     app.kubernetes.io/name: faultlab-systems
     app.kubernetes.io/part-of: faultlab
