@@ -31,7 +31,9 @@ OWNER = "faultlab-operator"
 LEASE_S = LEASE_MS / 1000
 RENEW_EVERY_S = 1.0
 RETRY_EVERY_S = 0.25
-"""After an error, and while a pod could not be hit: a container that has just begun is found a bit later."""
+"""While a pod could not be hit: a container that has just begun is found a bit later."""
+RECONNECT_EVERY_S = 0.1
+"""After an error: a restarted agent has to be reached within what is left of the lease."""
 VALID_MS = int(REQUEST_TIMEOUT_S * 1000)
 """For how long an agent may do what it is told: no longer than the answer is waited for."""
 
@@ -105,7 +107,9 @@ class NodeLease:
             self._wake.clear()
             started = self._clock.monotonic()
             await self._renew()
-            pause = RETRY_EVERY_S if self.error or any(self.applied.values()) else RENEW_EVERY_S
+            pause = RETRY_EVERY_S if any(self.applied.values()) else RENEW_EVERY_S
+            if self.error:
+                pause = RECONNECT_EVERY_S
             pause -= self._clock.monotonic() - started
             idle = not self.wanted and (self.settled or self._clock.monotonic() >= self.free_at())
             with contextlib.suppress(TimeoutError):
