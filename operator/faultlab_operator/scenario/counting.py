@@ -41,8 +41,8 @@ def fault_windows(record: RunRecord) -> list[FaultWindow]:
         return []
     windows = []
     for fault in record.faults:
-        if fault.injected_at is not None and fault.healed_at is not None:
-            start, end = history_ns(record, fault.injected_at), history_ns(record, fault.healed_at)
+        if fault.onset is not None and fault.healed_at is not None:
+            start, end = history_ns(record, fault.onset), history_ns(record, fault.healed_at)
             windows.append(FaultWindow(fault.name, Window(start, end)))
     return sorted(windows, key=lambda fault: fault.window.start_ns)
 
