@@ -28,6 +28,8 @@ def pytest_collection() -> Generator[None, object, object]:
     finally:
         gc.collect()
         gc.freeze()
+        # Simulations and histories allocate millions of objects without cycles.
+        gc.set_threshold(20_000)
         gc.enable()
 
 

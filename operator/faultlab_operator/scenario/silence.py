@@ -52,10 +52,10 @@ def silent_sides(
             silent = _silence(operations, side, part.window, steady, longest_ns, held_up)
             if silent is None:
                 continue
-            where = "" if side == everywhere else f" at the side {', '.join(sorted(side))}"
+            where = "" if side == everywhere else f" on the side of {', '.join(sorted(side))}"
             reasons.append(
-                f"no client was at work{where} for {silent.seconds:.1f} of the {part.window.seconds:.1f} s "
-                f"of {part.name}, from {silent.start_ns / NS_PER_S:.1f} s after the load's start on"
+                f"no client was active{where} for {silent.seconds:.1f} of the {part.window.seconds:.1f} s "
+                f"of {part.name}, from {silent.start_ns / NS_PER_S:.1f} s on"
             )
             if side == everywhere:
                 break

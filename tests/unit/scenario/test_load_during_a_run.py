@@ -54,10 +54,10 @@ def change(what: Any, by: Any, at_ns: int) -> Event:
             CUT_AT + 4 * S,
             LOAD_ENDS,
             None,
-            "no client was at work for 6.0 of the 10.0 s of raft-fault-1, from 14.",
+            "no client was active for 6.0 of the 10.0 s of raft-fault-1, from 14.",
         ),
-        (CUT_AT + 4 * S, HEALED_AT, CUT_OFF, "at the side demo-0, demo-1 for "),
-        (HEALED_AT + 2 * S, LOAD_ENDS, None, "no client was at work for 4.0 of the 5.9 s of the settling"),
+        (CUT_AT + 4 * S, HEALED_AT, CUT_OFF, "on the side of demo-0, demo-1 for "),
+        (HEALED_AT + 2 * S, LOAD_ENDS, None, "no client was active for 4.0 of the 5.9 s of the settling"),
     ],
 )
 def test_a_load_that_falls_silent_makes_a_run_inconclusive_with_the_moment(
@@ -92,7 +92,7 @@ def test_clients_that_wait_for_an_answer_are_not_silent(tmp_path: Path) -> None:
 
 def test_a_short_pause_is_no_silence(tmp_path: Path) -> None:
     made = without(sample(), lambda event: HEALED_AT <= event.time < HEALED_AT + 800 * MS)
-    assert not any("no client was at work" in reason for reason in judged(made, tmp_path).reasons)
+    assert not any("no client was active" in reason for reason in judged(made, tmp_path).reasons)
 
 
 @pytest.mark.parametrize("what", ["stopped", "users", "rate", "statistics"])
@@ -128,7 +128,7 @@ def test_a_load_whose_process_was_held_up_was_silent_whatever_was_under_way(tmp_
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Inconclusive"
     assert verdict.reasons[0].startswith(
-        "no client was at work for 4.0 of the 10.0 s of raft-fault-1, from 11.0 s"
+        "no client was active for 4.0 of the 10.0 s of raft-fault-1, from 11.0 s"
     )
 
 
