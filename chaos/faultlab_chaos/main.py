@@ -13,11 +13,8 @@ from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 from typing import Final
 
-from aiohttp import web
-
 from faultlab_chaos.agent.containers import ContainerFinder
-from faultlab_chaos.agent.server import Agent
-from faultlab_chaos.agent.successor import ApiServer, Successor, find_successor
+from faultlab_chaos.agent.startup import fast_imports
 from faultlab_chaos.contract.wire import AGENT_PORT
 from faultlab_chaos.errors import KeyFileError
 
@@ -97,6 +94,8 @@ class KeyFile:
 
 async def _heals_at_end(at_end: str, daemon_set: str) -> bool:
     """Whether what stands is to be undone now."""
+    from faultlab_chaos.agent.successor import ApiServer, Successor, find_successor  # See `fast_imports`.
+
     why = f"--at-end {at_end}"
     if at_end == "ask":
         successor = await find_successor(ApiServer.of_this_pod(daemon_set))
@@ -119,6 +118,11 @@ async def _serve(
     node: str,
     heals_at_end: Callable[[], Awaitable[bool]],
 ) -> None:
+    with fast_imports():
+        from aiohttp import web
+
+        from faultlab_chaos.agent.server import Agent
+
     loop = asyncio.get_running_loop()
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):

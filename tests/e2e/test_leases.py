@@ -106,7 +106,7 @@ def test_a_scenario_whose_operator_was_away_ends_inconclusive_and_says_so(
 def test_an_agent_killed_and_started_at_once_never_loses_the_cut(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
-    leader = _begin_cut(world_lab, namespace, tmp_path, "12s")
+    leader = _begin_cut(world_lab, namespace, tmp_path, "60s")
     world_lab.kill_agent(leader, namespace)
     _assert_stays_alone(world_lab, leader, namespace, LEASE_S + 2)
 

@@ -60,7 +60,7 @@ class Agent:
         self._injection_thread = ThreadPoolExecutor(1, "injections")
         self._probe_thread = ThreadPoolExecutor(1, "probes")
         self._probes = Probes(finder, self._probe_thread)
-        self._capabilities: asyncio.Task[Capabilities]
+        self._capabilities: asyncio.Task[Capabilities] | None = None
         self._numbers = Numbers()
 
     def app(self) -> web.Application:
@@ -85,8 +85,8 @@ class Agent:
                 "%d injections of an earlier agent stand until their lease or their owner ends them",
                 len(adopted.injections),
             )
-        # Begun before anybody asks: a fault does not wait for it.
-        self._capabilities = asyncio.create_task(asyncio.to_thread(capabilities.look, self._version))
+        else:
+            self._start_trials()
         sweeper = asyncio.create_task(self._sweep())
         yield
         sweeper.cancel()
@@ -100,6 +100,12 @@ class Agent:
         await self._inject(self._keeper.close)
         self._injection_thread.shutdown()
         self._probe_thread.shutdown()
+
+    def _start_trials(self) -> asyncio.Task[Capabilities]:
+        """Once, and early so that no fault waits for them, but not while adopted leases await renewal."""
+        if self._capabilities is None:
+            self._capabilities = asyncio.create_task(asyncio.to_thread(capabilities.look, self._version))
+        return self._capabilities
 
     async def _sweep(self) -> None:
         while True:
@@ -155,6 +161,7 @@ class Agent:
         began_s = time.monotonic()
         became = await self._inject(lambda: self._keeper.put(wanted))
         self._numbers.took(wanted, became, time.monotonic() - began_s)
+        self._start_trials()
         return _answer(became)
 
     async def _get_injections(self, _request: web.Request) -> web.Response:
@@ -170,7 +177,7 @@ class Agent:
         return _answer(await self._probes.collect(await _body(request, CollectProbes)))
 
     async def _get_capabilities(self, _request: web.Request) -> web.Response:
-        return _answer(await asyncio.shield(self._capabilities))
+        return _answer(await asyncio.shield(self._start_trials()))
 
     async def _inject(self, work: Callable[[], T]) -> T:
         return await asyncio.get_running_loop().run_in_executor(self._injection_thread, work)

@@ -1,9 +1,15 @@
-"""What the agent refuses to start with."""
+"""How the agent starts, and what it refuses to start with."""
 
+import subprocess
+import sys
 from pathlib import Path
+from unittest.mock import AsyncMock, Mock
 
 import pytest
+from aiohttp.test_utils import TestClient, TestServer
 
+from faultlab_chaos.agent import server
+from faultlab_chaos.contract.wire import Capabilities, InjectionsStatus, InjectionState, PodRef
 from faultlab_chaos.errors import KeyFileError
 from faultlab_chaos.main import KeyFile, main, read_key, split_listen
 
@@ -57,3 +63,30 @@ def test_help_says_how_injections_end(capsys: pytest.CaptureFixture[str]) -> Non
         main(["--help"])
     assert ended.value.code == 0
     assert "SIGTERM" in capsys.readouterr().out
+
+
+def test_the_slow_libraries_are_imported_without_the_systems_ca_bundle_and_garbage_collection() -> None:
+    script = """
+import gc, os, ssl, sys
+from faultlab_chaos.main import fast_imports
+assert not {"aiohttp", "pyroute2"} & sys.modules.keys()
+before = dict(os.environ)
+with fast_imports():
+    assert not gc.isenabled() and not ssl.create_default_context().get_ca_certs()
+assert gc.isenabled() and os.environ == before
+"""
+    subprocess.run([sys.executable, "-c", script], check=True)
+
+
+async def test_trials_wait_until_adopted_leases_are_renewed(monkeypatch: pytest.MonkeyPatch) -> None:
+    adopted = InjectionsStatus((InjectionState("cut", "lab", PodRef("", "", ""), True),))
+    node = Mock()
+    node.read.return_value = node.put.return_value = adopted
+    node.look.return_value = Capabilities("", "", ())
+    monkeypatch.setattr(server, "InjectionKeeper", lambda _: node)
+    monkeypatch.setattr(server, "capabilities", node)
+    app = server.Agent(Mock(), lambda: b"key", "", AsyncMock()).app()
+    async with TestClient(TestServer(app), headers={"Authorization": "Bearer key"}) as client:
+        assert (await client.put("/v1/injections", json={"owner": "lab", "injections": []})).ok
+        assert (await client.get("/v1/capabilities")).ok
+    assert [name for name, *_ in node.method_calls if name in ("put", "look")] == ["put", "look"]

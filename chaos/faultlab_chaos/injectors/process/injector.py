@@ -21,6 +21,7 @@ from faultlab_chaos.contract.wire import InjectionState, PodRef, ProcessInjectio
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, RequestRefused
 from faultlab_chaos.injectors.contract import Trial
 from faultlab_chaos.injectors.process.trials import TRIALS
+from faultlab_chaos.injectors.subject import POD as TRIAL_POD
 from faultlab_chaos.tracing.holds import Hold, Holder, state_of
 
 MAX_PODS: Final = 64
@@ -169,7 +170,8 @@ def _end(process: int, number: int, pod: PodRef, patience_s: float) -> str:
         os.kill(process, number)
     except ProcessLookupError:
         return ""
-    _log.info("signal %d to process %d of pod %s", number, process, pod.name)
+    if pod != TRIAL_POD:
+        _log.info("sent signal %d to process %d of pod %s", number, process, pod.name)
     deadline = time.monotonic() + patience_s
     while state_of(process) not in ENDED and time.monotonic() < deadline:
         time.sleep(0.005)
