@@ -29,14 +29,13 @@ _LEASES_OVER_S: Final = 4.5
 _USAGE_ERROR: Final = 2
 
 _EPILOG: Final = """\
-How injections end: by the owner's word (PUT without them); with their lease, in the kernel, when nobody
-renews them, even if this program is killed; and when this program is told to end (SIGTERM, SIGINT), as
---at-end says:
-  heal   at once.
-  leave  they stand until their lease, and the next agent on the node takes them up.
-  ask    in a DaemonSet's pod: as `leave` while the DaemonSet stands, as `heal` when it or its namespace is
-         gone or being deleted, or this pod's account is. Without an answer within 1 s, as `leave`.
-A new agent finds what stands by the names of the tables in the pods that --runtime-root lists.
+An injection ends when its owner stops asking for it (a PUT without it), or when its lease expires, even if
+the agent has been killed. On SIGTERM or SIGINT, --at-end decides:
+  heal   end all injections at once.
+  leave  keep them until their leases expire, so that the node's next agent can adopt them.
+  ask    in a DaemonSet's pod: `heal` if the DaemonSet, its namespace or the pod's account is gone or being
+         deleted. Otherwise, or if the API server does not answer within 4 s, `leave`.
+A new agent looks for active injections in the containers listed under --runtime-root.
 """
 
 
@@ -103,7 +102,9 @@ async def _heals_at_end(at_end: str, daemon_set: str) -> bool:
         at_end = "heal" if successor is Successor.NONE else "leave"
         if successor is Successor.UNKNOWN:
             # Perhaps nobody follows: then the empty tables are still this agent's to remove.
-            _log.info("ending: injections are left to their leases, and what nobody renewed is removed then")
+            _log.info(
+                "ending: waiting for leases to expire, then removing the injections that nobody renewed"
+            )
             await asyncio.sleep(_LEASES_OVER_S)
     heals = at_end == "heal"
     _log.info("ending: injections are %s (%s)", "healed" if heals else "left to their leases", why)
@@ -175,7 +176,7 @@ def _parser() -> argparse.ArgumentParser:
         "--at-end",
         choices=("heal", "leave", "ask"),
         default="heal",
-        help="what SIGTERM does to injections that stand (default %(default)s)",
+        help="what SIGTERM does to active injections (default %(default)s)",
     )
     parser.add_argument(
         "--daemon-set",

@@ -60,7 +60,7 @@ class ContainerFinder:
             bare = bare_id(pod.container_id)
             if not _IDENTIFIER.fullmatch(bare):
                 found[pod] = ContainerNotFound(
-                    f"container id {pod.container_id!r} is none: expected SCHEME://ID as in the pod's status"
+                    f"container id {pod.container_id!r} is invalid: expected SCHEME://ID as in pod status"
                 )
                 continue
             container = self._by_state(bare) or self._known(bare)
@@ -210,7 +210,7 @@ class ContainerFinder:
     def _not_found(self, given: str) -> ContainerNotFound:
         roots = ", ".join(str(root) for root in self._roots) or "none"
         return ContainerNotFound(
-            f"container {given} does not run on this node (looked under {roots} and in cgroups): it ended, "
+            f"container {given} is not running on this node (looked under {roots} and in cgroups): it ended, "
             "or the agent needs hostPID and its --runtime-root"
         )
 

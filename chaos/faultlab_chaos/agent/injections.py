@@ -32,7 +32,7 @@ class InjectionKeeper:
             self._injectors[type(injection)].check(injection)
         late_ms = _clock_ms() - wanted.valid_until_ms
         if wanted.valid_until_ms and late_ms > 0:
-            raise RequestTooLate(f"{late_ms} ms too late: what {wanted.owner} wants now, say again")
+            raise RequestTooLate(f"{late_ms} ms too late: {wanted.owner} must send its injections again")
         states: list[InjectionState] = []
         for kind, injector in self._injectors.items():
             wishes = [each for each in wanted.injections if type(each) is kind]

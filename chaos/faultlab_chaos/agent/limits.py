@@ -91,4 +91,4 @@ def _name(what: str, value: str) -> None:
 def check_count(what: str, count: int, most: int) -> None:
     """Raises RequestRefused for more than `most`."""
     if count > most:
-        raise RequestRefused(f"{count} {what}: at most {most} are taken at once")
+        raise RequestRefused(f"{count} {what}: at most {most} are accepted at once")

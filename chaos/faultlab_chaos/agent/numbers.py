@@ -68,7 +68,9 @@ class Numbers:
             kind for some in list(self._standing.values()) for kind, ends_s in some.values() if ends_s > now_s
         )
         injections = GaugeMetricFamily(
-            "faultlab_agent_injections", "Injections on this node whose lease runs.", labels=["type"]
+            "faultlab_agent_injections",
+            "Injections on this node whose lease has not expired.",
+            labels=["type"],
         )
         for kind in TYPES:
             injections.add_metric([kind], standing[kind])
@@ -81,12 +83,12 @@ class Numbers:
         counts = accumulate(self._durations)
         yield HistogramMetricFamily(
             "faultlab_agent_apply_seconds",
-            "How long it took to bring about what an operator wants on this node, mostly no change.",
+            "Time taken to apply an operator's request on this node; most requests only renew leases.",
             buckets=[(str(bound), next(counts)) for bound in (*BOUNDS_S, "+Inf")],
             sum_value=self._spent_s,
         )
         requests = CounterMetricFamily(
-            "faultlab_agent_requests", "Requests answered, by HTTP's status code.", labels=["code"]
+            "faultlab_agent_requests", "Requests answered, by HTTP status code.", labels=["code"]
         )
         for code, number in sorted({200: 0, **self._answers}.items()):
             requests.add_metric([str(code)], number)

@@ -82,7 +82,7 @@ class Agent:
         adopted = await self._inject(self._keeper.read)
         if adopted.injections:
             _log.info(
-                "%d injections of an earlier agent stand until their lease or their owner ends them",
+                "%d injections of an earlier agent stay active until their lease or their owner ends them",
                 len(adopted.injections),
             )
         else:

@@ -73,7 +73,7 @@ class ApiServer:
 async def find_successor(api: ApiServer, within_s: float = ASK_WITHIN_S) -> Successor:
     """Asks once, for the DaemonSet and for its namespace at the same time. Never raises."""
     if not api.url or not api.namespace:
-        _log.warning("not in a pod (no KUBERNETES_SERVICE_HOST or no namespace): nobody can be asked")
+        _log.warning("not in a pod (no KUBERNETES_SERVICE_HOST or no namespace): no API server to ask")
         return Successor.UNKNOWN
     daemon_set = f"/apis/apps/v1/namespaces/{api.namespace}/daemonsets/{api.daemon_set}"
     try:

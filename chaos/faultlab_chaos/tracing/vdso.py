@@ -68,7 +68,7 @@ def functions(image: bytes) -> dict[str, int]:
             tables = dict(struct.iter_unpack("<QQ", image[offset : offset + size]))
     symbols, strings = tables.get(_SYMBOLS, 0), tables.get(_STRINGS, 0)
     if not 0 < symbols < strings < len(image):
-        raise KernelRefused("the vDSO has no table of its functions where it was expected")
+        raise KernelRefused("the vDSO has no symbol table in the expected place")
     found = {}
     for at in range(symbols, strings - _SYMBOL.size + 1, _SYMBOL.size):  # The names follow the symbols.
         name, _, _, _, offset, _ = _SYMBOL.unpack_from(image, at)

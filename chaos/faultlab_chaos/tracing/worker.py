@@ -138,7 +138,7 @@ class Holder:
             raise
         except OSError as error:
             raise Refused(
-                f"thread {thread} cannot be held: {error.strerror} (another tracer has it, or see sysctl "
+                f"thread {thread} cannot be stopped: {error.strerror} (another tracer has it, or see sysctl "
                 "kernel.yama.ptrace_scope)"
             ) from error
 

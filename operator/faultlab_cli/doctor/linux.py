@@ -37,7 +37,7 @@ def linux_checks(machine: Machine) -> list[Check]:
             tried,
             ("netem",),
             "netem",
-            "NetworkFault: delay, loss, reordering (partitions do without)",
+            "NetworkFault: delay, loss, reordering (partitions do not need it)",
             _netem_fix(machine),
         ),
         _ptrace(machine, tried),
@@ -134,5 +134,7 @@ def _ptrace(machine: Machine, tried: Mapping[str, str] | None) -> Check:
     level = _setting(machine, "kernel.yama.ptrace_scope")
     if level == "3":
         fix = f"echo kernel.yama.ptrace_scope=1 | sudo tee {_SYSCTL_FILE} && sudo reboot"
-        return Check("ptrace", "missing", what_for, "kernel.yama.ptrace_scope=3 forbids it to everybody", fix)
+        return Check(
+            "ptrace", "missing", what_for, "kernel.yama.ptrace_scope=3 forbids it for everybody", fix
+        )
     return _inside(tried, ("ptrace",), "ptrace", what_for, _sysctl("kernel.yama.ptrace_scope=1"))

@@ -129,7 +129,7 @@ def _kind(machine: Machine) -> Check:
 
 
 def _kubectl(machine: Machine) -> Check:
-    what_for = "optional: `faultlab get` and `apply` do without"
+    what_for = "optional: `faultlab get` and `apply` work without it"
     place = _platform(machine).replace("-", "/")
     url = f"https://dl.k8s.io/release/{_KUBECTL_VERSION}/bin/{place}/kubectl"
     fix = _download(machine, "kubectl", url)

@@ -121,7 +121,9 @@ def _size(machine: Machine) -> list[Check]:
             _enough("memory", memory / _GIB, _MEMORY_GIB, "GiB available", "members, load, operator")
         )
     disk = machine.free_disk_bytes() / _GIB
-    found.append(_enough("disk", disk, _DISK_GIB, "GiB free at home", "logs, histories, reports"))
+    found.append(
+        _enough("disk", disk, _DISK_GIB, "GiB free in the home directory", "logs, histories, reports")
+    )
     found.append(_enough("cores", machine.cores(), _CORES, "cores", "members, load, operator at once"))
     return found
 
@@ -131,7 +133,7 @@ def _enough(name: str, found: float, wanted: float, unit: str, what_for: str) ->
     shown = f"{found:.1f}" if isinstance(found, float) else f"{found}"
     if found >= wanted:
         return Check(name, "ok", what_for, f"{shown} {unit}")
-    fix = f"{wanted:g} or more are advised: else runs may end Inconclusive for want of load"
+    fix = f"{wanted:g} or more recommended: with less, runs may be Inconclusive because of too little load"
     return Check(name, "limited", what_for, f"{shown} {unit}", fix)
 
 

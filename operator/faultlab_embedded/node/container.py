@@ -185,7 +185,9 @@ class ContainerRunner:
     async def _run_once(self, image: Image, launch: Launch) -> int:
         """One start and its end: the exit code."""
         self.state.container_id = secrets.token_hex(32)
-        self._event("Pulled", f'Container image "{self.state.image}" is local programs ({image.pattern})')
+        self._event(
+            "Pulled", f'Container image "{self.state.image}" maps to local programs ({image.pattern})'
+        )
         self.log = self._open_log()
         self._audience = Audience(self.log)
         self._event("Created", f"Created container: {self.state.name}")
@@ -358,13 +360,13 @@ class ContainerRunner:
     def attach(self) -> Attachment:
         """The container's own program, from now on. Raises StartFailed where it does not run."""
         if self._process is None or self._audience is None or self._process.exited.done():
-            raise StartFailed("the container does not run")
+            raise StartFailed("the container is not running")
         terminal, once = bool(self._container.get("tty")), bool(self._container.get("stdinOnce"))
         return Attachment(self._process, self._audience, terminal=terminal, once=once)
 
     def _pid(self) -> int:
         if self._process is None or self._process.exited.done():
-            raise StartFailed("the container does not run")
+            raise StartFailed("the container is not running")
         return self._process.pid
 
     def _extra(self, command: list[str], more: Mapping[str, str] | None = None) -> Extra:

@@ -254,7 +254,7 @@ class Kubelet:
         runner = worker.runner(container) if worker else None
         if runner is None or not runner.state.running:
             raise BadRequest(
-                f'container "{container}" in pod "{pod}" does not run: {_why_idle(record, container)}'
+                f'container "{container}" in pod "{pod}" is not running: {_why_idle(record, container)}'
             )
         return ContainerDoor(runner)
 
@@ -264,7 +264,7 @@ class Kubelet:
         worker = self._workers.get(found["metadata"]["uid"])
         if worker is None or not worker.reachable:
             raise ServiceUnavailable(
-                f'pod "{pod}" in namespace "{namespace}" has no address: it does not run'
+                f'pod "{pod}" in namespace "{namespace}" has no address: it is not running'
             )
         return worker
 

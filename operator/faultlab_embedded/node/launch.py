@@ -194,7 +194,7 @@ class Launcher:
         pid = _pid_in(lines)
         error = next((line[6:] for line in lines if line.startswith("error ")), None)
         if pid is None:
-            raise StartFailed(error or "the container's shim ended without a word; see the world's log")
+            raise StartFailed(error or "the container's shim exited without a message; see the world's log")
         exited = self._reaper.exit_code(pid)
         if error is not None:
             raise StartFailed(error)

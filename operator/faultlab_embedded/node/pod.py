@@ -92,7 +92,7 @@ class PodWorker:
     async def connect(self, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """A connection to a port on the loopback that its containers share. Raises OSError."""
         if not self.reachable:
-            raise ConnectionError("the pod does not run")
+            raise ConnectionError("the pod is not running")
         network = self._sandbox.namespaces["net"] if self._sandbox else None
         return await asyncio.open_connection(sock=await dial(network, port))
 

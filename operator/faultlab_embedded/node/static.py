@@ -57,7 +57,7 @@ class StaticPods:
         try:
             self._create(pod)
         except ApiError as error:
-            log.warning("static pod %s/%s cannot be made yet: %s", namespace, name, error)
+            log.warning("static pod %s/%s cannot be created yet: %s", namespace, name, error)
             asyncio.get_running_loop().call_later(_RETRY_S, self._recreate, pod)
 
     def _create(self, pod: Object) -> None:

@@ -24,8 +24,8 @@ def _wishes(spec: Object) -> Iterator[str]:
     for container in spec.get("initContainers") or ():
         if container.get("restartPolicy") == "Always":
             yield (
-                f"init container {container['name']}: restartPolicy Always (a sidecar) is not there, and the"
-                " pod waits for its end: make it one of the containers"
+                f"init container {container['name']}: restartPolicy Always (a sidecar) is unsupported; the"
+                " pod waits for it to exit: make it one of the containers"
             )
     for container in spec["containers"]:
         name, lifecycle = container["name"], container.get("lifecycle") or {}
@@ -35,4 +35,4 @@ def _wishes(spec: Object) -> Iterator[str]:
             yield f"container {name}: its preStop hook does not run: only exec ones do"
         for kind in _PROBES:
             if "grpc" in (container.get(kind) or {}):
-                yield f"container {name}: its {kind} cannot pass: grpc is not there, use another"
+                yield f"container {name}: its {kind} cannot pass: grpc probes are unsupported"

@@ -1,6 +1,6 @@
 """The files of a world below HOME, and how one tells whether a world is alive.
 
-    world.log        what the world's process says
+    world.log        the log of the world's process
     world.json       where to reach the world that runs (`WorldInfo`)
     alive            held locked (flock) by the world's supervisor as long as it lives; holds its PID
     temporary        there while the state is to go with the world (not persistent, and began without any)

@@ -175,7 +175,7 @@ def _judge(place: Home, answer: dict[str, Any], timeout_s: float) -> WorldInfo:
     end(place)
     if answer.get("kind") == "namespaces":
         raise NamespacesForbidden(str(answer["error"]))
-    reason = answer.get("error") or f"no word within {timeout_s:.0f} s"
+    reason = answer.get("error") or f"no answer within {timeout_s:.0f} s"
     raise StartFailed(f"the world did not start: {reason}\nThe end of {place.log}:\n{place.log_tail()}")
 
 
@@ -207,7 +207,7 @@ def _read_answer(fd: int, timeout_s: float) -> dict[str, Any]:
             if lines:
                 answer: dict[str, Any] = json.loads(lines[0])
                 return answer
-            return {"error": "its process ended without a word"}
+            return {"error": "its process exited without a message"}
     return {}
 
 

@@ -117,7 +117,7 @@ class _Pages:
         address = parse_address(target.name or "")
         if address.port not in PORTS:
             wanted = " or ".join(f"{address.name}:{port}" for port in PORTS)
-            raise Forbidden(f"only these ports are reached from here: {wanted}")
+            raise Forbidden(f"only these ports can be reached from here: {wanted}")
         return await self.proxy.handle(request, target)
 
 

@@ -379,10 +379,10 @@ def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
         with Holder(PATIENCE_S).still(Container(POD.name, vdso.process, started_ticks(vdso.process))) as hold:
             originals = placement.detour().originals
             hold.write(vdso.process, {vdso.address + at: code for at, code in originals.items()})
-        assert one(agent.standing()).message == "its wall clock tells the true time"
+        assert one(agent.standing()).message == "its wall clock is not shifted"
         sped_up = Clocks(wall=Seen(0, 5000), monotonic=Seen(0, 0))
         monkeypatch.setattr(looking.Glass, "look", lambda _, processes: dict.fromkeys(processes, sped_up))
-        assert one(agent.standing()).message == "its wall clock tells the true time"
+        assert one(agent.standing()).message == "its wall clock is not shifted"
 
 
 def test_a_shift_ends_with_its_lease_though_its_agent_was_killed_and_a_later_one_goes_on_with_it(

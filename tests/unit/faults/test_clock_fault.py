@@ -69,10 +69,10 @@ class Agents:
 @pytest.mark.parametrize(
     ("agents", "stands", "holds", "says"),
     [
-        (Agents(""), True, True, "demo-1: wall time is 1h off, by their own clocks"),
-        (Agents(), True, False, "nothing is known of the clocks of demo-1"),
+        (Agents(""), True, True, "demo-1: wall time is 1h off, as measured on their clocks"),
+        (Agents(), True, False, "no agent reported the clocks of demo-1"),
         (Agents("it is 0 s ahead"), True, False, "demo-1: it is 0 s ahead"),
-        (Agents(), False, True, "the clocks of demo-1 tell the true time again"),
+        (Agents(), False, True, "the clocks of demo-1 are correct again"),
         (Agents("it is still ahead"), False, False, "demo-1: it is still ahead"),
     ],
 )

@@ -218,7 +218,7 @@ def _as_wished(note: Note, clocks: Clocks) -> str:
         ("monotonic", note.monotonic, clocks.monotonic),
     ):
         if concerned and abs(seen.shift_ns) <= SAME_NS:
-            return f"its {name} clock tells the true time"
+            return f"its {name} clock is not shifted"
         if concerned and abs(seen.ppm - note.drift_ppm) > near_ppm:
             return f"its {name} clock runs {seen.ppm} ppm faster, and not {note.drift_ppm}"
     return ""

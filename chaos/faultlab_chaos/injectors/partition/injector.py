@@ -120,7 +120,7 @@ class PartitionInjector:
                         seen.add(namespace.inode)
                         self._adopt_in(namespace, container)
             except ChaosError as error:
-                _log.warning("container %s not looked into: %s", container.container_id, error)
+                _log.warning("container %s could not be inspected: %s", container.container_id, error)
 
     def _open_wanted(
         self,
@@ -240,7 +240,7 @@ class PartitionInjector:
     ) -> str:
         """Applies or renews one table; why not, if it could not be."""
         if table not in standing and len(standing) >= MAX_TABLES_PER_POD:
-            return f"{len(standing)} injections stand in this pod: at most {MAX_TABLES_PER_POD} at once"
+            return f"{len(standing)} injections are active in this pod: at most {MAX_TABLES_PER_POD} at once"
         label = Label(owner, wish.injection.id, wish.pod.namespace, wish.pod.name)
         lease_ms = wish.injection.lease_ms
         families = standing.get(table, frozenset())

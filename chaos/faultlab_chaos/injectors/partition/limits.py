@@ -31,11 +31,11 @@ def check_sources(injection: PartitionInjection) -> str:
             except ValueError:
                 return f"source {source!r} is not an IP address: name pods by their pod addresses"
             if address.is_loopback or address.is_unspecified or address.is_multicast:
-                return f"source {source} is no pod's address: a pod always hears itself"
+                return f"source {source} is not a pod address: a pod always hears itself"
             if isinstance(address, ipaddress.IPv6Address) and (
                 address.is_link_local or address.scope_id or address.ipv4_mapped
             ):
-                return f"source {source} is no pod's address: name pods by the addresses in their status"
+                return f"source {source} is not a pod address: name pods by the addresses in their status"
     return ""
 
 

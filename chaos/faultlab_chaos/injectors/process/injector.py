@@ -93,9 +93,9 @@ class ProcessInjector:
             held.hold.hear()
             message = ""
             if held.wish.mark and not held.hold.marked_unix_ns:
-                message = "nobody has come to the mark yet"
+                message = "no thread has reached the mark yet"
             elif state_of(held.hold.container.pid) != "t":
-                message = f"process {held.hold.container.pid} runs"
+                message = f"process {held.hold.container.pid} is still running"
             state = _state(held.wish, held.owner, held.pod, message, left_ms)
             states.append(msgspec.structs.replace(state, marked_unix_ns=held.hold.marked_unix_ns))
         return states
@@ -175,7 +175,7 @@ def _end(process: int, number: int, pod: PodRef, patience_s: float) -> str:
     deadline = time.monotonic() + patience_s
     while state_of(process) not in ENDED and time.monotonic() < deadline:
         time.sleep(0.005)
-    return "" if state_of(process) in ENDED else f"process {process} lives on"
+    return "" if state_of(process) in ENDED else f"process {process} is still alive"
 
 
 def _state(wish: ProcessInjection, owner: str, pod: PodRef, message: str, lease_ms: int) -> InjectionState:

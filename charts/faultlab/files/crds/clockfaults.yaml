@@ -24,7 +24,7 @@ spec:
     storage: true
     schema:
       openAPIV3Schema:
-        description: Members are told another time.
+        description: Members' clocks show the wrong time.
         type: object
         properties:
           apiVersion:
@@ -34,7 +34,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Whose clocks, and what they say.
+            description: Which clocks are shifted, and how.
             properties:
               selector:
                 description: 'Whom the fault may touch. Inside a Scenario: its system, when left out.'
@@ -173,23 +173,23 @@ spec:
                 x-kubernetes-validations:
                 - message: write how far it jumps, such as 1h, or -30s for back
                   rule: self.matches('^-?([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                description: 'They are wrong by that much: 1h is ahead, -30s behind. At most 8760h.'
+                description: 'How far the clocks jump: 1h is ahead, -30s behind. At most 8760h.'
               driftPpm:
                 maximum: 1000000
                 minimum: -999999
                 type: integer
-                description: 'They run faster by so many millionths, or slower if negative: 50000 gains
+                description: 'Parts per million that the clocks run fast (negative: slow). 50000 gains
                   3 s a minute.'
                 format: int64
               freeze:
                 default: false
-                description: They stand still.
+                description: Stops the clocks.
                 type: boolean
               clocks:
                 default:
                 - wall
                 description: 'wall: the time of day. monotonic: what programs measure leases and timeouts
-                  with; it never runs back, so what it has gained it keeps when the fault is over.'
+                  with; it never runs back, so it keeps what it has gained after the fault.'
                 items:
                   enum:
                   - wall
@@ -216,10 +216,11 @@ spec:
                 && duration(self.jump) >= duration(''-8760h''))'
             - message: 'a monotonic clock never runs back: write clocks: [wall], or a jump ahead'
               rule: '!has(self.jump) || !self.jump.startsWith(''-'') || !(''monotonic'' in self.clocks)'
-            - message: 'a drift of less than 1000 ppm cannot be told from noise: write more, or a jump'
+            - message: 'a drift of less than 1000 ppm cannot be measured reliably: increase it, or use
+                a jump'
               rule: '!has(self.driftPpm) || self.driftPpm >= 1000 || self.driftPpm <= -1000'
           status:
-            description: Whom it hits.
+            description: The affected members.
             properties:
               conditions:
                 default: []

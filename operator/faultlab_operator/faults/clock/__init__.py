@@ -1,4 +1,4 @@
-"""ClockFault: members are told another time."""
+"""ClockFault: members' clocks show the wrong time."""
 
 from typing import Final
 

@@ -30,7 +30,7 @@ def choose(fault: ClockFault, scope: Scope, others: tuple[ClockFault, ...]) -> N
             raise Refusal(
                 "AlreadyShifted",
                 f"{other.metadata.name} has shifted the clocks of {', '.join(both)} until "
-                f"{other.status.heals_at or 'its time'}, and no member has two such faults at once",
+                f"{other.status.heals_at or 'it ends'}, and a member can have only one ClockFault at a time",
             )
 
 
@@ -65,12 +65,15 @@ async def prove(agents: "Agents", fault: ClockFault, scope: Scope, stands: bool)
     wrong = [f"{name}: {state.message}" for name, state in sorted(states.items()) if state.message]
     if not stands:
         left = "; ".join(wrong) or ", ".join(sorted(states))
-        return Proof(not left, left or f"the clocks of {fault.status.shown} tell the true time again")
-    wrong += [f"nothing is known of the clocks of {name}" for name in targets_of(fault) - states.keys()]
-    return Proof(not wrong, "; ".join(wrong) or f"{fault.status.shown}: {_said(fault)}, by their own clocks")
+        return Proof(not left, left or f"the clocks of {fault.status.shown} are correct again")
+    wrong += [f"no agent reported the clocks of {name}" for name in targets_of(fault) - states.keys()]
+    return Proof(
+        not wrong, "; ".join(wrong) or f"{fault.status.shown}: {_said(fault)}, as measured on their clocks"
+    )
 
 
 def _said(fault: ClockFault) -> str:
     spec = fault.spec
-    how = f"{spec.jump} off" if spec.jump else "frozen" if spec.freeze else f"{spec.drift_ppm} ppm too fast"
+    drift = f"{abs(spec.runs_ppm)} ppm too {'fast' if spec.runs_ppm > 0 else 'slow'}"
+    how = f"{spec.jump} off" if spec.jump else "frozen" if spec.freeze else drift
     return f"{' and '.join(spec.clocks)} time is {how}"

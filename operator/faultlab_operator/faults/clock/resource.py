@@ -1,4 +1,4 @@
-"""ClockFault: members are told another time."""
+"""ClockFault: members' clocks show the wrong time."""
 
 from typing import Annotated, ClassVar, Final, Literal
 
@@ -26,27 +26,27 @@ def _wall() -> list[ClockName]:
 
 
 class ClockFaultSpec(FaultSpec):
-    """Whose clocks, and what they say."""
+    """Which clocks are shifted, and how."""
 
     first: ClassVar[tuple[str, ...]] = ("selector", "target")
 
     target: Side = Field(description="Which members, by role or by name.")
     jump: Jump | None = Field(
-        default=None, description="They are wrong by that much: 1h is ahead, -30s behind. At most 8760h."
+        default=None, description="How far the clocks jump: 1h is ahead, -30s behind. At most 8760h."
     )
     drift_ppm: int | None = Field(
         default=None,
         ge=-MAX_PPM + 1,
         le=MAX_PPM,
-        description="They run faster by so many millionths, or slower if negative: 50000 gains 3 s a minute.",
+        description="Parts per million that the clocks run fast (negative: slow). 50000 gains 3 s a minute.",
     )
-    freeze: bool = Field(default=False, description="They stand still.")
+    freeze: bool = Field(default=False, description="Stops the clocks.")
     clocks: list[ClockName] = Field(
         default_factory=_wall,
         min_length=1,
         max_length=2,
         description="wall: the time of day. monotonic: what programs measure leases and timeouts with; it "
-        "never runs back, so what it has gained it keeps when the fault is over.",
+        "never runs back, so it keeps what it has gained after the fault.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -66,7 +66,7 @@ class ClockFaultSpec(FaultSpec):
         ),
         Rule(
             f"!has(self.driftPpm) || self.driftPpm >= {MIN_PPM} || self.driftPpm <= -{MIN_PPM}",
-            f"a drift of less than {MIN_PPM} ppm cannot be told from noise: write more, or a jump",
+            f"a drift of less than {MIN_PPM} ppm cannot be measured reliably: increase it, or use a jump",
         ),
     )
 
@@ -88,7 +88,7 @@ class ClockFaultSpec(FaultSpec):
 
 
 class ClockFaultStatus(FaultStatus):
-    """Whom it hits."""
+    """The affected members."""
 
     first: ClassVar[tuple[str, ...]] = ("conditions", "observedGeneration", "targets")
 
@@ -100,7 +100,7 @@ class ClockFaultStatus(FaultStatus):
 
 
 class ClockFault(FaultResource):
-    """Members are told another time."""
+    """Members' clocks show the wrong time."""
 
     kind_name: ClassVar[str] = "ClockFault"
     plural: ClassVar[str] = "clockfaults"
