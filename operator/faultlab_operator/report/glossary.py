@@ -39,7 +39,6 @@ WORDS: Final = (
         r"leases?",
         "how long a holder can rely on its lock, or a leader on its role, unless it renews it",
     ),
-    Word("Raft", r"raft", "a protocol by which servers elect a leader and agree on the order of writes"),
     Word("fault", r"faults?", "a failure that the lab causes on purpose and undoes afterwards"),
     Word("paused", r"paused", "frozen; the process keeps its memory and later continues where it was"),
     Word("killed", r"killed", "ended at once; the process restarts with only what it had saved to disk"),

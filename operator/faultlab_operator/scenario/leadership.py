@@ -109,9 +109,8 @@ class Leadership:
         return not self.hearing.whole and self.hearing.by_majority and has_terms
 
     def _is_disabled(self, reign: Reign) -> bool:
-        if self.fault.kind == "ProcessFault":
-            # Records of earlier releases do not list the targets.
-            return not self.fault.onsets or reign.leader in self.fault.onsets
+        if self.fault.action:
+            return reign.leader in self.fault.onsets
         return self._needs_majority and not self.hearing.can_lead(reign.leader)
 
     def _since_start(self, time_ns: int) -> str:
