@@ -8,9 +8,10 @@ import pytest
 from faultlab.raft.commands import COMMANDS, prepare
 from faultlab.raft.messages import Entry
 from faultlab.raft.store_snapshot import read_chunks
+from faultlab.runtime.peers.frames import MAX_FRAME_BYTES
 from faultlab.sharding.placement.intervals import EVERYTHING, Interval, holds, intersection
 from faultlab.sharding.placement.space import PLACES, Space
-from faultlab.sharding.store import steps
+from faultlab.sharding.store import mover, steps
 from faultlab.sharding.store.mover import Channels, Mover, Pace
 from faultlab.sharding.store.shard_store import CLOSED, ELSEWHERE, ShardStore
 
@@ -43,7 +44,7 @@ class Group:
 class Pair:
     """Two groups, the mover between them, and replies that take their time or never come."""
 
-    def __init__(self, seed, space=None):
+    def __init__(self, seed, space=None, pace=None):
         self.rng = random.Random(seed)
         space = space or Space()
         self.source, self.target = Group(1, space), Group(2, space)
@@ -52,19 +53,26 @@ class Pair:
         self.now, self.term, self.stops = 0.0, 1, []
         self.waiting = []
         self.lossy = 0.0
+        self.pace, self.chunk_problem, self.blocked, self.sent = pace or Pace(), None, [], []
         self.mover = self.new_mover()
 
     def new_mover(self):
         return Mover(
             1,
             self.source.store,
-            Channels(lambda data, reply: self.send(1, data, reply), self.send),
+            Channels(
+                lambda data, reply: self.send(1, data, reply),
+                self.send,
+                lambda _: self.chunk_problem,
+                lambda _, why: self.blocked.append(why),
+            ),
             lambda: self.now,
-            Pace(),
+            self.pace,
             lambda _, target: self.stops.append(target),
         )
 
     def send(self, group, data, reply):
+        self.sent.append(data)
         self.waiting.append((group, data, reply))
 
     def deliver(self):
@@ -240,3 +248,94 @@ def test_a_snapshot_without_ownership_is_refused():
 def test_steps_stay_below_what_messagepack_holds_in_one_byte():
     assert all(64 <= step < 128 for step in steps.Step)
     assert msgspec.msgpack.decode(steps.close(5)) == [steps.Step.CLOSE, 5]
+
+
+def test_a_value_longer_than_a_frame_moves_and_survives_a_snapshot_of_the_target():
+    pair, element = Pair(1), b"x" * 1_000_000
+    for _ in range(18):
+        pair.source.write(command("RPUSH", "feed", element))
+    pair.source.write(steps.begin(7, EVERYTHING, 2))
+    while sum(map(len, pair.sent)) <= MAX_FRAME_BYTES + 1000:
+        pair.step()
+    pair.target.restart()
+    assert len(pair.target.store) == 0
+    finish(pair)
+    assert pair.target.store.item(b"feed")[1] == [element] * 18
+    assert max(map(len, pair.sent)) < 1_000_000
+    assert sum(map(len, pair.sent)) < 19_000_000, "nothing was sent twice"
+
+
+def moving_large_list(seed=1):
+    pair = Pair(seed, pace=Pace(part_bytes=100, chunk_bytes=200))
+    pair.source.write(command("RPUSH", "feed", "x" * 1000))
+    pair.source.write(steps.begin(7, EVERYTHING, 2))
+    return pair
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_a_large_value_that_is_written_all_the_time_arrives_whole(seed):
+    pair, expected = moving_large_list(seed), [b"x" * 1000]
+    pair.lossy = 0.05
+    for number in range(400):
+        if pair.source.store.ownership.giving is None:
+            break
+        if isinstance(pair.source.write(command("RPUSH", "feed", number)), int):
+            expected.append(b"%d" % number)
+            pair.source.write(command("SET", "other", number))
+        if number == 3 + 5 * seed:
+            pair.change_leader()
+            pair.target.restart()
+        pair.step()
+    assert pair.target.store.read(command("LRANGE", "feed", 0, -1)) == expected
+
+
+def test_older_nodes_get_a_part_whole_if_it_fits_into_a_frame():
+    pair = moving_large_list()
+    pair.chunk_problem = "n2 runs an older version"
+    finish(pair)
+    assert pair.owner(b"feed") is pair.target
+    assert all(data[1] != steps.Step.CHUNK for data in pair.sent)
+
+
+@pytest.mark.parametrize("then", ["upgraded", "cancelled", "closed"])
+def test_a_value_too_large_for_older_nodes_stays_served_and_the_move_says_why(then, monkeypatch):
+    monkeypatch.setattr(mover, "MAX_UNCHUNKED_BYTES", 500)
+    pair = moving_large_list()
+    pair.chunk_problem = "n2 runs an older version"
+    for _ in range(300):
+        pair.step()
+    assert [why.endswith("but n2 runs an older version") for why in pair.blocked] == [True]
+    assert {data[1] for data in pair.sent} == {steps.Step.TAKE}
+    assert pair.owner(b"feed") is pair.source
+    if then == "upgraded":
+        pair.chunk_problem = None
+    elif then == "cancelled":
+        pair.target.write(steps.refuse(7))
+    else:
+        pair.source.write(steps.close(7))
+    finish(pair)
+    assert pair.owner(b"feed") is (pair.target if then == "upgraded" else pair.source)
+
+
+def test_a_split_does_not_copy_changes_of_keys_that_stay():
+    pair = Pair(1)
+    pair.source.write(steps.begin(7, UPPER, 2))
+    pair.step()
+    for number in range(20):
+        pair.source.write(command("SET", number, number))
+    finish(pair)
+    assert len(pair.source.store) + len(pair.target.store) == 20
+
+
+def test_a_late_part_of_an_earlier_leader_does_not_revive_a_deleted_key():
+    pair = Pair(1)
+    pair.source.write(command("SET", "a", 1))
+    pair.source.write(steps.begin(7, EVERYTHING, 2))
+    pair.step()
+    _, late, _ = pair.waiting.pop()
+    pair.source.write(command("DEL", "a"))
+    pair.change_leader()
+    pair.step()
+    pair.target.write(late)
+    finish(pair)
+    assert pair.target.store.read(command("GET", "a")) is None

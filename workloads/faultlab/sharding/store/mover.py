@@ -9,20 +9,27 @@ from typing import NamedTuple, TypeAlias
 
 import msgspec
 
+from faultlab.runtime.peers.frames import MAX_FRAME_BYTES
 from faultlab.runtime.resp.encoder import Result
 
 from ..placement.intervals import Intervals
 from ..placement.shard_map import GroupId
 from . import steps
 from .items import bytes_of
-from .ownership import Giving
+from .ownership import Giving, territory
 from .rules import Rule
 from .shard_store import ShardStore
 from .steps import Item
 
 MAX_ROUNDS = 20
 """Of changes, where writes are faster than the copying; then the stop is longer."""
+MAX_LARGE_CHANGES = 2
+"""How often a part that needs chunks is sent again for changes. A large value is always sent whole, so more
+rounds would not shorten the stop."""
+MAX_UNCHUNKED_BYTES = MAX_FRAME_BYTES - 1024 * 1024
+"""The longest step for nodes that do not know chunks; the rest of the frame is for what travels with it."""
 RETRY_S = 0.02
+BLOCKED_RETRY_S = 1.0
 _TERM_SHIFT = 32
 
 Reply: TypeAlias = Callable[[Result], None]
@@ -37,6 +44,8 @@ class Pace(msgspec.Struct, frozen=True):
     """What one part has at most, or one command's keys where these are more."""
     few_changes: int = 100
     """So many are left for the short stop."""
+    chunk_bytes: int = 512 * 1024
+    """A longer part is sent in chunks of this size."""
 
 
 class Channels(NamedTuple):
@@ -47,6 +56,22 @@ class Channels(NamedTuple):
     """Submits a write to the mover's own group."""
     there: Callable[[GroupId, bytes, Reply], None]
     """To another one."""
+    chunk_problem: Callable[[GroupId], str | None] = lambda _group: None
+    """Why that group must not be sent chunks; None if it may."""
+    on_blocked: Callable[[int, str], None] = lambda _move, _reason: None
+    """Reports why a move cannot go on, once for each reason."""
+
+
+class _Part(msgspec.Struct):
+    """An encoded `copy` or `finish` on its way to the target."""
+
+    number: int
+    command: bytes
+    final: bool = False
+    paced_bytes: int = 0
+    """What it counts for against `Pace.bytes_per_second`."""
+    chunks_sent: int = 0
+    blocked_by: str | None = None
 
 
 class _Progress(msgspec.Struct):
@@ -62,6 +87,10 @@ class _Progress(msgspec.Struct):
     since: int = 0
     """The target has all changes up to this index of the source's log."""
     rounds: int = 0
+    round_ends_at: int = 0
+    """The index of the source's log at which the current round of changes began."""
+    large_changes: int = 0
+    part: _Part | None = None
 
 
 class Mover:
@@ -123,43 +152,109 @@ class Mover:
             self._ask_target(giving, steps.take(giving.move, giving.places, self._group))
             return
         if progress.keys is None:
-            if progress.copied is None:
-                progress.since = self._store.applied_index
             progress.keys = self._store.keys_in(giving.places, progress.copied)
-        if progress.keys:
-            self._copy(giving, progress.keys)
-            return
-        items, up_to, complete = self._changes(giving, progress.since)
-        few = len(items) <= self._pace.few_changes or progress.rounds >= MAX_ROUNDS
-        # The guard that finishBeforeClose switches off: does anybody still write here?
-        closed = giving.closed or (few and self._rule == "finishBeforeClose")
-        if complete and few and not closed:
+        if progress.part is None:
+            progress.part = (
+                self._next_keys(giving, progress.keys)
+                if progress.keys
+                else self._next_changes(giving, progress)
+            )
+        if progress.part is None:
             self._on_stop(giving.places, None)
             self._ask_here(steps.close(giving.move))
-        elif complete and closed:
-            known = self._store.ownership.map_version
-            self._ask_target(giving, steps.finish(giving.move, self._next_number(), items, known))
-            self._on_stop(giving.places, giving.to)
         else:
-            progress.since = up_to
-            progress.rounds += complete
-            self._ask_target(giving, steps.copy(giving.move, self._next_number(), None, items))
+            self._send(giving, progress, progress.part)
 
-    def _copy(self, giving: Giving, keys: list[bytes]) -> None:
+    def _next_keys(self, giving: Giving, keys: list[bytes]) -> _Part:
         items: list[Item] = []
         size = 0
         while keys and size < self._pace.part_bytes and len(items) < self._pace.part_keys:
             item = self._store.item(keys.pop())
             items.append(item)
             size += bytes_of(item)
+        number = self._next_number()
+        return _Part(number, steps.copy(giving.move, number, items[-1][0], items), paced_bytes=size)
+
+    def _next_changes(self, giving: Giving, progress: _Progress) -> _Part | None:
+        """None when it is time to close the places."""
+        items, up_to, complete = self._changes(giving, progress.since)
+        outrun = progress.rounds >= MAX_ROUNDS or progress.large_changes >= MAX_LARGE_CHANGES
+        due = outrun or (complete and len(items) <= self._pace.few_changes)
+        # The guard that finishBeforeClose switches off: does anybody still write here?
+        closed = giving.closed or (due and self._rule == "finishBeforeClose")
+        if due and not closed:
+            return None
+        number = self._next_number()
+        if complete and closed:
+            known = self._store.ownership.map_version
+            return _Part(number, steps.finish(giving.move, number, items, known), final=True)
+        progress.since = up_to
+        if up_to >= progress.round_ends_at:
+            progress.rounds += 1
+            progress.round_ends_at = self._store.applied_index
+        command = steps.copy(giving.move, number, None, items)
+        progress.large_changes += len(command) > self._pace.chunk_bytes
+        return _Part(number, command)
+
+    def _send(self, giving: Giving, progress: _Progress, part: _Part) -> None:
+        """Sends the part, or its next chunk."""
+        command, size = part.command, self._pace.chunk_bytes
+        count = -(-len(command) // size)
+        problem = self._channels.chunk_problem(giving.to) if count > 1 else None
+        if problem is not None:
+            if len(command) > MAX_UNCHUNKED_BYTES:
+                self._blocked(giving, part, problem)
+                return
+            count = 1
         if not giving.closed:
-            self._rest_until_s = self._time() + size / self._pace.bytes_per_second
-        self._ask_target(giving, steps.copy(giving.move, self._next_number(), items[-1][0], items))
+            self._rest_until_s = self._time() + part.paced_bytes / count / self._pace.bytes_per_second
+        if count > 1:
+            at = part.chunks_sent
+            command = steps.chunk(giving.move, part.number, at, count, command[at * size : (at + 1) * size])
+            if at + 1 < count:
+                self._ask_midway(giving, part, command, chunks=1)
+                return
+        progress.part = None
+        self._ask_target(giving, command)
+        if part.final:
+            self._on_stop(giving.places, giving.to)
+
+    def _blocked(self, giving: Giving, part: _Part, problem: str) -> None:
+        """Waits for the target's nodes; but closed places are served by nobody, so then it gives up."""
+        if problem != part.blocked_by:
+            part.blocked_by = problem
+            size = f"{len(part.command) / 2**20:.0f} MiB"
+            self._channels.on_blocked(
+                giving.move, f"a value of {size} has to be sent in chunks, but {problem}"
+            )
+        if giving.closed:
+            self._ask_target(giving, steps.refuse(giving.move))
+        else:
+            # Asks where the move stands, in case it is cancelled meanwhile.
+            self._rest_until_s = self._time() + BLOCKED_RETRY_S
+            self._ask_midway(giving, part, steps.take(giving.move, giving.places, self._group), chunks=0)
+
+    def _ask_midway(self, giving: Giving, part: _Part, command: bytes, chunks: int) -> None:
+        """Sends a command that does not complete the part. Without an answer it is simply sent again."""
+
+        def answered(answer: list[Result] | None) -> None:
+            if answer is None:
+                return
+            if answer[0] == b"taking":
+                part.chunks_sent += chunks
+            else:
+                self._progress = None
+
+        self._ask(lambda reply: self._channels.there(giving.to, command, reply), answered)
 
     def _changes(self, giving: Giving, since: int) -> tuple[list[Item], int, bool]:
         """What the target does not know yet, the oldest first and one part at most; up to which index that
         is, and whether it is all."""
-        changed = sorted((index, key) for key, index in giving.changed.items() if index > since)
+        # In a split, keys that stay are noted too.
+        moves = territory(self._store.ownership.space, giving.places)
+        changed = sorted(
+            (index, key) for key, index in giving.changed.items() if index > since and moves(key)
+        )
         items: list[Item] = []
         size, up_to = 0, since
         for index, key in changed:

@@ -38,7 +38,7 @@ class Giving(msgspec.Struct, array_like=True):
     """Keys that were written since the move began, and the index of the last write of each."""
 
 
-class Taking(msgspec.Struct, array_like=True):
+class Taking(msgspec.Struct, array_like=True, omit_defaults=True):
     """The target's side."""
 
     move: int
@@ -48,6 +48,8 @@ class Taking(msgspec.Struct, array_like=True):
     """The number of the part that came last; one with a lower number comes from a leader of before."""
     copied: bytes | None = None
     """Every key up to this one was copied, as it was at some time since the move began."""
+    chunked: int = 0
+    """The number of the latest part that began to arrive in chunks."""
 
 
 class Ownership(msgspec.Struct, array_like=True):

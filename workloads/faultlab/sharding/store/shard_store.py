@@ -22,6 +22,7 @@ from faultlab.runtime.resp.handler import Kind
 from ..placement.intervals import Intervals, difference, intersection, union
 from ..placement.shard_map import GroupId
 from ..placement.space import Space
+from .chunks import ChunkBuffer
 from .items import item_of, put_item
 from .ownership import Giving, Ownership, Taking, decode_ownership, encode_ownership, territory
 from .rules import Rule
@@ -78,6 +79,7 @@ class ShardStore(KeyValueStore):
         self._rule = rule
         self._knows = knows
         self._owns = territory(space, ())
+        self._chunks = ChunkBuffer()
         self._steps: dict[int, Callable[..., Result]] = {
             Step.FOUND: self._found,
             Step.BEGIN: self._begin,
@@ -86,6 +88,7 @@ class ShardStore(KeyValueStore):
             Step.KEEP: self._keep,
             Step.TAKE: self._take,
             Step.COPY: self._copy,
+            Step.CHUNK: self._chunk,
             Step.FINISH: self._finish,
             Step.REFUSE: self._refuse,
             Step.KNOW: self._know,
@@ -118,12 +121,15 @@ class ShardStore(KeyValueStore):
         except msgspec.MsgspecError as error:
             raise BadState(f"the snapshot does not say what the shard owns: {error}") from error
         super().become(frozen)
+        self._chunks.restore_from(self._data)
         self.ownership = ownership
         self._settle_territory()
 
     def _frozen(self, *, with_sessions: bool) -> FrozenStore:
         frozen = super()._frozen(with_sessions=with_sessions)
-        return msgspec.structs.replace(frozen, record=encode_ownership(self.ownership))
+        return msgspec.structs.replace(
+            frozen, data=self._chunks.added_to(frozen.data), record=encode_ownership(self.ownership)
+        )
 
     def _perform_other(self, args: list[Any]) -> Result:
         op = args[0]
@@ -288,6 +294,17 @@ class ShardStore(KeyValueStore):
                 put_item(self._data, item)
         return self._ask(move)
 
+    def _chunk(self, move: int, number: int, position: int, count: int, data: bytes) -> Result:
+        taking = self._taking(move)
+        if taking is not None and self._is_new(number, taking) and number >= taking.chunked:
+            if number > taking.chunked:
+                taking.chunked = number
+                self._chunks.clear()
+            command = self._chunks.add(position, count, data)
+            if command is not None:
+                return self._perform_other(_decode(command))
+        return self._ask(move)
+
     def _finish(self, move: int, number: int, items: list[Item], map_version: int) -> Result:
         taking = self._taking(move)
         if taking is not None and self._is_new(number, taking):
@@ -295,6 +312,7 @@ class ShardStore(KeyValueStore):
                 put_item(self._data, item)
             ownership = self.ownership
             ownership.taking = None
+            self._chunks.clear()
             ownership.gone = _without(ownership.gone, taking.places)
             ownership.settle(move, "took")
             ownership.map_version = max(ownership.map_version, map_version)
@@ -314,6 +332,7 @@ class ShardStore(KeyValueStore):
             self.ownership.settle(move, "refused")
             if self._taking(move) is not None:
                 self.ownership.taking = None
+                self._chunks.clear()
                 self._drop_guests()
         return self._ask(move)
 

@@ -10,7 +10,9 @@
                                         or refuse, until then: it will not have them
     or keep: it serves them again
 
-Each is answered with where the move stands now, and may be sent again: what was done is not done twice.
+A copy or finish that is too long for one log entry travels in chunks, and takes effect with the last one.
+
+Each step is answered with where the move stands now, and may be sent again: nothing is done twice.
 """
 
 from collections.abc import Sequence
@@ -35,6 +37,8 @@ class Step(IntEnum):
     CLOSE = 66
     GAVE = 67
     KEEP = 68
+    CHUNK = 69
+    """Only for groups whose nodes all know it (versions.py)."""
     TAKE = 70
     COPY = 71
     FINISH = 72
@@ -95,6 +99,11 @@ def finish(move: int, number: int, items: Sequence[Item], map_version: int = 0) 
     """The last changes: from here on the target owns the places. `map_version`: as `know` has told the
     source."""
     return _encode((Step.FINISH, move, number, items, map_version))
+
+
+def chunk(move: int, number: int, position: int, count: int, data: bytes) -> bytes:
+    """Chunk `position` (from 0) of `count` of the encoded `copy` or `finish` with this `number`."""
+    return _encode((Step.CHUNK, move, number, position, count, data))
 
 
 def know(map_version: int) -> bytes:
