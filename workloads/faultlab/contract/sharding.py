@@ -12,11 +12,13 @@ is the number of the move, or the version of the map, where there is one.
 - `ShardLed`: this node leads the group in `detail`, `group N`, from now on.
 - `Took`, `Gave`: told by the leader of a group at the moment when places are its own, or are no longer;
   `detail` is a `Handover` as JSON. No place is ever owned twice.
+- `MoveBlocked`, `ReplacementBlocked`: why a move, or this node's return with a new disk, has to wait.
 
 The directory's leader tells the others:
 
 - `MapChanged`: a new version of the map, and why.
 - `MoveBegun`, `MoveDone`, `MoveCancelled`: places pass from one group of nodes to another.
+- `NodeReplaced`: the node in `detail` was admitted with a new disk.
 - `HotSpotFound`, `HotSpotGone`: where, of which kind, and how hot.
 - `CureApplied`, `CureEnded`, `CureRefused`: what the mitigator does about it, or would do, and why.
 - `LoadSeen`: once a second; `detail` is a `LoadPicture` as JSON: one column of the heat map.
@@ -198,6 +200,8 @@ class ShardsStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     """The latest 20, the newest last."""
     not_ready_reason: str | None = None
     """Why this node is not ready; None when it is."""
+    rejoining: bool = False
+    """It has lost its disk and is not a full member again yet."""
 
 
 class LoadPicture(msgspec.Struct, frozen=True, rename="camel"):

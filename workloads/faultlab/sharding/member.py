@@ -16,6 +16,7 @@ from faultlab.contract.sharding import ShardsConfig, ShardsStatus
 from faultlab.raft.errors import RaftError
 from faultlab.raft.orders import proof_of
 from faultlab.raft.storage.errors import StorageError
+from faultlab.raft.storage.store import random_uuid
 from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.disk import DiskThread
 from faultlab.runtime.files import RealFiles
@@ -31,12 +32,14 @@ from .directory.orders import StoreOrders
 from .groups.shared_log import open_shared_log
 from .node import TICKS_PER_HEARTBEAT, ShardNode, Under
 from .placement.shard_map import DIRECTORY
+from .replacement import disks
 from .router.door import Door, MapDoor, Sections
 from .router.gather import Gatherer
 from .router.topology import map_port
 from .settings import check_config
 from .status import not_ready, status_of
 from .telling import Teller
+from .versions import NODE_VERSION
 
 if TYPE_CHECKING:
     from faultlab.runtime.admin import Action, AdminServer
@@ -64,12 +67,20 @@ class ShardMember:
         log.info("node %s of %s, version %s, seed %d", member, config.cluster, __version__, seed)
         loop = asyncio.get_running_loop()
         self._disk = DiskThread()
+        directory = disks.current_directory(RealFiles(), Path(config.data_dir), member)
         self._log = open_shared_log(
-            RealFiles(), Path(config.data_dir), config.cluster, member, loop, self._disk
+            RealFiles(),
+            Path(config.data_dir),
+            config.cluster,
+            directory,
+            loop,
+            self._disk,
+            make_uuid=lambda: disks.disk_uuid(directory, random_uuid()),
         )
         teller = Teller(member, clock, secrets.token_hex(8))
         self.incarnation, self.events = teller.incarnation, teller.events
         teller.tell("Started", f"started with {len(self._log.groups)} groups", "detail")
+        versions = {member: NODE_VERSION}
         self._transport = PeerTransport(
             config.cluster,
             member,
@@ -77,17 +88,30 @@ class ShardMember:
             LinkTimes.for_heartbeat(config.heartbeat_interval_ms / 1000),
             rng,
             on_frame=lambda peer, channel, payload: self._node.received(peer, channel, payload),
-            on_up=lambda _peer: None,
+            on_up=lambda peer: self._node.rejoin.share_known_disks(peer),
             on_down=lambda peer: self._node.disconnected(peer),
             key=key,
             uuid=self._log.uuid,
             known=self._log.known_peers,
             address=(self._address.host, self._address.peer_port),
             on_incoming_lost=lambda peer: self._node.process_ended(peer),
-            on_refused_identity=_exit_refused,
+            on_refused_identity=self._refused,
+            check_uuid=lambda peer, uuid: disks.check_disk(self._log.known_peers, peer, uuid),
+            language=NODE_VERSION,
+            on_language=versions.__setitem__,
             on_learned=lambda peer, uuid: self._node.learned(peer, uuid),
         )
-        under = Under(self._log, loop, clock, self._disk, self._transport, rng, time.process_time)
+        under = Under(
+            self._log,
+            loop,
+            clock,
+            self._disk,
+            self._transport,
+            rng,
+            time.process_time,
+            version_of=versions.get,
+            on_superseded=lambda: self._retire(f"another disk has replaced this one of {member}"),
+        )
         self._node = ShardNode(config, member, under, teller, _exit_broken)
         self.actions: Mapping[str, Action] = StoreOrders(
             self._node.controller,
@@ -161,6 +185,19 @@ class ShardMember:
             log.warning("disk still busy after %.1f s; leaving it what it has", _DISK_CLOSE_S)
             self._log.abandon()
 
+    def _refused(self, message: str) -> None:
+        if not disks.is_replacement(self._log.uuid):
+            self._retire(message)
+        log.warning("a peer runs an older version; this node can rejoin once all nodes are upgraded")
+
+    def _retire(self, reason: str) -> NoReturn:
+        """Ends the process at once, because it runs under ids whose votes this disk does not hold."""
+        try:
+            disks.begin_replacement(RealFiles(), Path(self._config.data_dir), self._address.name)
+        except OSError as error:
+            end_refused(log, f"{reason}; cannot prepare its replacement: {error}")
+        end_refused(log, f"{reason}. Start it again: it will rejoin under a new id and copy its shards")
+
     def _info(self) -> Sections:
         return {"Shards": {"map_version": self._node.maps.version, "groups": len(self._node.groups)}}
 
@@ -211,8 +248,3 @@ class ShardMember:
 def _exit_broken(error: BaseException) -> NoReturn:
     """A state machine that has failed half-way must not answer anybody again."""
     end_broken(log, error, EXIT_DATA if isinstance(error, StorageError) else EXIT_BROKEN)
-
-
-def _exit_refused(message: str) -> NoReturn:
-    """A node that has lost what it promised must not go on under its name."""
-    end_refused(log, message)

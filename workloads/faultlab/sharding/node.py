@@ -13,7 +13,7 @@ import msgspec
 from faultlab.contract.member import RaftConfig
 from faultlab.contract.sharding import ShardsConfig
 from faultlab.raft.config import CoreConfig
-from faultlab.raft.configuration import Configuration
+from faultlab.raft.configuration import Configuration, name_of
 from faultlab.raft.kv import KeyValueStore
 from faultlab.raft.node import RAFT_CHANNEL
 from faultlab.runtime.clock import Clock
@@ -29,7 +29,7 @@ from .directory.loads import Loads, decode_sample, encode_sample
 from .directory.maps import MAP_CHANNEL, Maps
 from .directory.thermostat import Thermostat
 from .groups.ledger import Founding
-from .groups.links import GROUPS_CHANNEL, GroupLinks, read_parts
+from .groups.links import ADDRESSED, CONTROL, GROUPS_CHANNEL, GroupLinks, read_addressed, read_parts
 from .groups.member import GroupMember, Shared
 from .groups.shared_log import SharedLog
 from .mitigator.meter import Meter
@@ -37,14 +37,17 @@ from .mitigator.mitigator import Mitigator
 from .placement.intervals import Intervals
 from .placement.partition import space_of
 from .placement.shard_map import DIRECTORY, GroupId, ShardMap
+from .replacement.rejoin import Rejoin
 from .router.router import PATIENCE_S, Router
 from .service import Service
+from .settings import group_settings
 from .short_stop import ShortStop
 from .store.mover import Channels, Mover, Pace
 from .store.ownership import territory
 from .store.rules import rule_named
 from .store.shard_store import FIRST_LANGUAGE, ShardStore
 from .telling import GroupWatch, Teller, directory_watch, tell_handover
+from .versions import NODE_VERSION, version_problem
 
 LOAD_CHANNEL = FIRST_CHANNEL + 4
 TICKS_PER_HEARTBEAT = 5
@@ -69,6 +72,10 @@ class Under(NamedTuple):
     group_settings: Callable[[RaftConfig], RaftConfig] = lambda config: config
     """For the simulator, these two: other sizes than a process has."""
     pace: Pace = Pace()
+    version_of: Callable[[str], int | None] = lambda _node: NODE_VERSION
+    """What a node has announced (versions.py)."""
+    on_superseded: Callable[[], None] = lambda: None
+    """Called when the map says that another disk has replaced this node's."""
 
 
 class _Callback:
@@ -114,7 +121,7 @@ class ShardNode:
             under.clock,
             under.disk,
             under.rng,
-            under.group_settings(_group_settings(config)),
+            under.group_settings(group_settings(config)),
             on_broken,
             under.core_settings,
         )
@@ -138,6 +145,9 @@ class ShardNode:
             teller,
             lambda settings, readers: Mitigator(settings, readers=readers),
         )
+        self.rejoin = Rejoin(
+            self._shared, self.groups, self.maps, self.controller, self.loads, teller, under.version_of
+        )
         self._ticks = 0
         self._stopped = False
         under.peers.update_peers(
@@ -147,7 +157,7 @@ class ShardNode:
                 if node.address.name != name
             }
         )
-        if name in config.directory and DIRECTORY not in under.log.groups:
+        if name in config.directory and DIRECTORY not in under.log.groups and self.rejoin.admitted:
             under.log.found(DIRECTORY, Founding(0, Configuration(tuple(config.directory))))
         for group in list(under.log.groups):
             self._run_group(group)
@@ -175,17 +185,27 @@ class ShardNode:
     def received(self, peer: str, channel: int, payload: bytes) -> None:
         """A frame from `peer`; raises ProtocolError."""
         if channel == GROUPS_CHANNEL:
-            groups = self.groups
             for group, data in read_parts(payload):
-                member = groups.get(group)
-                if member is not None:
-                    member.node.received(peer, RAFT_CHANNEL, data)
+                self._deliver(peer, group, data)
         elif channel == MAP_CHANNEL:
             self.maps.received(peer, payload)
         elif channel == LOAD_CHANNEL:
             self._heard_load(peer, payload)
         else:
             self.router.received(peer, channel, payload)
+
+    def _deliver(self, peer: str, group: GroupId, data: bytes) -> None:
+        sender, to = peer, self._name
+        if group == CONTROL:
+            self.rejoin.received(peer, data)
+        elif group == ADDRESSED:
+            group, sender, to, data = read_addressed(data)
+            if name_of(sender) != peer:
+                raise ProtocolError(f"a message of {sender!r} on the connection of {peer!r}")
+        member = self.groups.get(group)
+        # Messages for the id of a lost disk are dropped.
+        if member is not None and member.node.member_id == to:
+            member.node.received(sender, RAFT_CHANNEL, data)
 
     def disconnected(self, peer: str) -> None:
         """The link to `peer` is down, and what was sent last may be lost."""
@@ -194,11 +214,13 @@ class ShardNode:
     def process_ended(self, peer: str) -> None:
         """The process of `peer` is gone, most likely."""
         for member in list(self.groups.values()):
-            member.node.process_ended(peer)
+            leader = member.node.core.leader
+            if leader is not None and name_of(leader) == peer:
+                member.node.process_ended(leader)
 
     def learned(self, peer: str, uuid: str) -> None:
         """`peer` was met with this data: to be remembered."""
-        self._under.log.add_peer(peer, uuid)
+        self.rejoin.remember(peer, uuid)
 
     def ticks(self, count: int) -> None:
         """Time has passed."""
@@ -220,6 +242,7 @@ class ShardNode:
             self._ticks = 0
             self.router.expire()
             self._tell_load()
+            self.rejoin.advance()
             self.maps.ask_around([self._under.rng.choice([*self._under.peers.links, self._name])])
 
     def stop(self) -> None:
@@ -277,16 +300,22 @@ class ShardNode:
                 if name != self._name
             }
         )
+        if not self.rejoin.admitted:
+            if self.rejoin.superseded:
+                self._under.on_superseded()
+            return
         wanted = new.groups_of(self._name)
+        if self._name in self._config.directory:
+            wanted[DIRECTORY] = self._config.directory
         for group, founding in self._under.log.groups.items():
             if group not in wanted and group != DIRECTORY and founding.version < new.version:
                 # Writes that are under way are refused by its log, definitely: let them come to that.
                 self._under.timer.call_later(_GRACE_S, self._end_group, group)
         for group, members in wanted.items():
             if group not in self.groups and new.version >= self._under.log.version:
-                self._under.log.found(group, Founding(new.version, Configuration(members)))
+                self._under.log.found(group, self.rejoin.founding(new, group, members))
                 self._run_group(group)
-                if members[0] == self._name:
+                if members[0] == self._name and self.groups[group].votes:
                     self.groups[group].node.core.hurry()
         if self.leads_directory:
             self.controller.tell_changes(new)
@@ -334,6 +363,10 @@ class ShardNode:
         channels = Channels(
             lambda command, reply: self.ask(group, Kind.WRITE, command, reply),
             lambda other, command, reply: self.ask(other, Kind.WRITE, command, reply),
+            self._chunk_problem,
+            lambda move, why: self._teller.tell(
+                "MoveBlocked", f"cannot finish move {move}: {why}", index=move
+            ),
         )
         self._movers[group] = Mover(
             group,
@@ -344,6 +377,10 @@ class ShardNode:
             partial(self._stop_at, group),
             self._rule,
         )
+
+    def _chunk_problem(self, group: GroupId) -> str | None:
+        nodes = self.maps.members_of(group)
+        return version_problem(nodes, self._under.version_of) if nodes else "this node's map is out of date"
 
     def _owns(self, group: GroupId, move: int, places: Intervals, owned: bool) -> None:
         """A group's state has changed hands, here as at its other members: its leader tells."""
@@ -379,17 +416,3 @@ def _is_closed(store: KeyValueStore) -> bool:
     """Whether places of the group are served by nobody."""
     giving = store.ownership.giving if isinstance(store, ShardStore) else None
     return giving is not None and giving.closed
-
-
-def _group_settings(config: ShardsConfig) -> RaftConfig:
-    """What a group's node is configured with; bounds are the group's share of the node's."""
-    return RaftConfig(
-        cluster=config.cluster,
-        members=(),
-        election_timeout_ms=config.election_timeout_ms,
-        heartbeat_interval_ms=config.heartbeat_interval_ms,
-        reads="follower",
-        on_follower="redirect",
-        snapshot_log_bytes=4 * 1024 * 1024,
-        max_uncommitted_bytes=8 * 1024 * 1024,
-    )

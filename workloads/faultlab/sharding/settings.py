@@ -1,6 +1,6 @@
 """From a store's configuration to one node's place in it."""
 
-from faultlab.contract.member import PeerAddress
+from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.contract.sharding import ShardsConfig
 from faultlab.runtime.errors import ConfigError
 
@@ -32,3 +32,17 @@ def check_config(config: ShardsConfig, member: str) -> PeerAddress:
     except PlacementError as error:
         raise ConfigError(str(error)) from error
     return config.settings.nodes[names.index(member)].address
+
+
+def group_settings(config: ShardsConfig) -> RaftConfig:
+    """What a group's node is configured with; bounds are the group's share of the node's."""
+    return RaftConfig(
+        cluster=config.cluster,
+        members=(),
+        election_timeout_ms=config.election_timeout_ms,
+        heartbeat_interval_ms=config.heartbeat_interval_ms,
+        reads="follower",
+        on_follower="redirect",
+        snapshot_log_bytes=4 * 1024 * 1024,
+        max_uncommitted_bytes=8 * 1024 * 1024,
+    )

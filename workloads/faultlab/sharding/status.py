@@ -13,6 +13,8 @@ from .placement.shard_map import DIRECTORY, ShardId, ShardMap
 
 def not_ready(node: ShardNode) -> str | None:
     """Why a node cannot serve; None when it can."""
+    if (waiting := node.rejoin.waiting_for()) is not None:
+        return waiting
     if node.maps.current is None:
         return why_unavailable(node.maps, None)
     leaderless = [member.group for member in node.groups.values() if member.shard and member.leader is None]
@@ -37,6 +39,7 @@ def status_of(node: ShardNode, cluster: str, name: str, started_at: str) -> Shar
         leader=leader,
         ready=reason is None,
         not_ready_reason=reason,
+        rejoining=node.rejoin.waiting_for() is not None,
         started_at=started_at,
         cluster=cluster,
         map_version=node.maps.version,

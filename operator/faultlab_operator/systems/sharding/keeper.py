@@ -147,4 +147,8 @@ def _reason(leader: ShardsStatus, wanted: int) -> str:
 
 
 def _answers(views: Mapping[str, MemberView], name: str) -> bool:
-    return name in views and views[name].reachable
+    """Whether a new node can be given shards. One that was removed earlier has to be admitted again first."""
+    view = views.get(name)
+    if view is None or not view.reachable:
+        return False
+    return not (isinstance(view.status, ShardsStatus) and view.status.rejoining)

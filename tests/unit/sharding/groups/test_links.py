@@ -26,11 +26,11 @@ def test_one_frame_for_all_groups_and_what_is_urgent_first():
     wire = Wire()
     shared = GroupLinks(wire, wire)
     for group in (3, 5):
-        link = shared.of(group, ("demo-1", "demo-2")).links["demo-1"]
+        link = shared.of(group, "demo-0").links["demo-1"]
         link.send_bulk(16, b"entries")
         link.send_urgent(16, b"beat")
         assert link.connected
-        assert not shared.of(group, ("demo-2",)).links["demo-2"].connected
+        assert not shared.of(group, "demo-0").links["demo-2"].connected
     assert len(wire.soon) == 1
     wire.soon[0]()
     assert wire.frames == [
@@ -42,7 +42,7 @@ def test_one_frame_for_all_groups_and_what_is_urgent_first():
 def test_what_is_too_long_for_one_frame_comes_in_several(monkeypatch):
     monkeypatch.setattr(links, "MAX_FRAME_BYTES", 10)
     wire = Wire()
-    link = GroupLinks(wire, wire).of(1, ("demo-1",)).links["demo-1"]
+    link = GroupLinks(wire, wire).of(1, "demo-0").links["demo-1"]
     for data in (b"12345678", b"12", b"3", b"12345678901234567890", b"4"):
         link.send_bulk(16, data)
     wire.soon[0]()

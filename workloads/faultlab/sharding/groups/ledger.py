@@ -26,6 +26,7 @@ class Founding(msgspec.Struct, frozen=True, array_like=True):
     version: int
     """Of the map that says so: only a later one may end the group."""
     members: Configuration
+    """Empty if the node joined as a replacement; its id in the group is then `name#version`."""
 
 
 class Part(msgspec.Struct, frozen=True, array_like=True):

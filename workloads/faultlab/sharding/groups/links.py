@@ -1,13 +1,15 @@
 """One frame to each peer for all groups of a node: what they send in one turn of the loop goes together.
 
 A frame is a MessagePack array `[group, payload, group, payload, ...]` of what the groups' nodes would have
-sent one by one.
+sent one by one. Negative numbers are not groups; versions that do not know them ignore such parts.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 
 import msgspec
 
+from faultlab.raft.configuration import NodeId, name_of
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.host import Link, Peers, Scheduler
 from faultlab.runtime.peers.frames import FIRST_CHANNEL
@@ -17,11 +19,17 @@ from ..placement.shard_map import GroupId
 GROUPS_CHANNEL = FIRST_CHANNEL
 """Messages of Raft: one that is lost, or comes twice, does no harm."""
 
+CONTROL = -1
+"""A message between nodes (replacement/rejoin.py)."""
+ADDRESSED = -2
+"""`[group, sender, recipient, payload]`, where one of the two Raft ids is not just its node's name."""
+
 MAX_FRAME_BYTES = 4 * 1024 * 1024
 """What would make a frame longer goes in the next one."""
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list[int | bytes]).decode
+_addressed = msgspec.msgpack.Decoder(tuple[GroupId, NodeId, NodeId, bytes])
 
 
 class _Outbox:
@@ -42,9 +50,9 @@ class GroupLinks:
         self._scheduler = scheduler
         self._outboxes: dict[str, _Outbox] = {}
 
-    def of(self, group: GroupId, members: tuple[str, ...]) -> "GroupPeers":
+    def of(self, group: GroupId, sender: NodeId) -> "GroupPeers":
         """What a group's node is given for its peers."""
-        return GroupPeers({member: GroupLink(self, group, member) for member in members})
+        return GroupPeers(_LinksById(partial(GroupLink, self, group, sender)))
 
     def link(self, peer: str) -> Link | None:
         """The node's own."""
@@ -76,12 +84,13 @@ class GroupLinks:
 class GroupLink:
     """From one group's member to another: as runtime/host.py's Link."""
 
-    __slots__ = ("_group", "_links", "_peer")
+    __slots__ = ("_group", "_ids", "_links", "_peer")
 
-    def __init__(self, links: GroupLinks, group: GroupId, peer: str) -> None:
+    def __init__(self, links: GroupLinks, group: GroupId, sender: NodeId, to: NodeId) -> None:
         self._links = links
         self._group = group
-        self._peer = peer
+        self._peer = name_of(to)
+        self._ids = None if (sender, to) == (name_of(sender), self._peer) else (sender, to)
 
     @property
     def connected(self) -> bool:
@@ -92,21 +101,46 @@ class GroupLink:
     def send_urgent(self, channel: int, payload: bytes) -> None:
         """As Link.send_urgent. There is one channel: groups pass on no requests."""
         del channel
-        self._links.outbox(self._peer).urgent += (self._group, payload)
+        self._links.outbox(self._peer).urgent += self._part(payload)
 
     def send_bulk(self, channel: int, payload: bytes) -> None:
         """As Link.send_bulk."""
         del channel
-        self._links.outbox(self._peer).bulk += (self._group, payload)
+        self._links.outbox(self._peer).bulk += self._part(payload)
 
     def send_request(self, channel: int, payload: bytes) -> bool:
         """As Link.send_request: never sent, for the router does that (router/)."""
         del channel, payload
         return False
 
+    def _part(self, payload: bytes) -> tuple[int, bytes]:
+        if self._ids is None:
+            return self._group, payload
+        return ADDRESSED, _encode((self._group, *self._ids, payload))
+
+
+class _LinksById(Mapping[NodeId, Link]):
+    """Makes links on demand: a member has to answer ids that its configuration does not list yet."""
+
+    def __init__(self, make: Callable[[NodeId], Link]) -> None:
+        self._make = make
+        self._made: dict[NodeId, Link] = {}
+
+    def __getitem__(self, to: NodeId) -> Link:
+        link = self._made.get(to)
+        if link is None:
+            link = self._made[to] = self._make(to)
+        return link
+
+    def __iter__(self) -> Iterator[NodeId]:
+        return iter(self._made)
+
+    def __len__(self) -> int:
+        return len(self._made)
+
 
 class GroupPeers:
-    """As runtime/host.py's Peers: a group's members never change."""
+    """As runtime/host.py's Peers: a group's nodes never change."""
 
     def __init__(self, links: Mapping[str, Link]) -> None:
         self.links = links
@@ -127,6 +161,14 @@ def read_parts(payload: bytes) -> Iterator[tuple[GroupId, bytes]]:
         if type(group) is not int or type(data) is not bytes:
             raise ProtocolError("a frame of groups' messages has them in another order")
         yield group, data
+
+
+def read_addressed(data: bytes) -> tuple[GroupId, NodeId, NodeId, bytes]:
+    """Group, sender, recipient and payload of an ADDRESSED part; raises ProtocolError."""
+    try:
+        return _addressed.decode(data)
+    except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+        raise ProtocolError(f"malformed message for a group: {error}") from error
 
 
 def _cut(parts: list[int | bytes]) -> Iterator[list[int | bytes]]:

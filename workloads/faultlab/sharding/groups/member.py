@@ -8,6 +8,7 @@ import msgspec
 
 from faultlab.contract.member import RaftConfig
 from faultlab.raft.config import CoreConfig
+from faultlab.raft.configuration import id_at, name_of
 from faultlab.raft.core import Raft
 from faultlab.raft.host import Host
 from faultlab.raft.kv import KeyValueStore
@@ -50,24 +51,24 @@ class GroupMember:
         self._priorities: dict[str, int] = {}
         """The core looks at them all the time: who is preferred takes over (raft/transfer.py)."""
         storage, recovered = shared.log.open(group)
-        members = shared.log.groups[group].members.voters
+        founding = shared.log.groups[group]
+        member_id = shared.node if founding.members.voters else id_at(shared.node, founding.version)
         if recovered.snapshot.index:
             store.restore(storage.read_snapshot(recovered.snapshot))
         config = msgspec.structs.replace(shared.settings, priorities=self._priorities)
         core = Raft(
-            shared.core_settings(core_config(config, shared.node)),
+            shared.core_settings(core_config(config, member_id)),
             recovered.hard_state,
             recovered.snapshot,
             recovered.entries,
             shared.rng,
             shared.clock.monotonic_ns,
         )
-        peers = shared.links.of(group, tuple(name for name in members if name != shared.node))
+        peers = shared.links.of(group, member_id)
         host = Host(shared.timer, shared.clock, storage, shared.disk, peers, shares_log=True)
-        self.members = members
         self.shard: ShardId | None = None
         """That the group holds, by the latest map."""
-        self.node = RaftNode(config, shared.node, core, store, host, watch, shared.on_broken)
+        self.node = RaftNode(config, member_id, core, store, host, watch, shared.on_broken)
 
     @property
     def leads(self) -> bool:
@@ -77,7 +78,14 @@ class GroupMember:
     @property
     def leader(self) -> str | None:
         """Who does, as far as this node knows."""
-        return self.node.core.leader
+        leader = self.node.core.leader
+        return None if leader is None else name_of(leader)
+
+    @property
+    def votes(self) -> bool:
+        """False while a replacement is catching up, until its promotion is committed."""
+        core, member_id = self.node.core, self.node.member_id
+        return member_id in core.configuration_at(core.commit).voters
 
     def prefer(self, leader: str) -> None:
         """Who is to lead, as soon as that one can."""

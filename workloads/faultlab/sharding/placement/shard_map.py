@@ -24,7 +24,7 @@ MAX_GROUPS = 64
 ShardId: TypeAlias = int
 """What people call a shard; it stays when the shard moves."""
 GroupId: TypeAlias = int
-"""One Raft group: its members never change, and no number is used twice. 0 is the directory's. A shard that
+"""One Raft group: its nodes never change, and no number is used twice. 0 is the directory's. A shard that
 moves to other nodes goes on in another group."""
 
 DIRECTORY: GroupId = 0
@@ -41,6 +41,17 @@ class Node(msgspec.Struct, frozen=True):
     settled: bool = False
     """It has got its share of the shards once. From then on only load, or a hand, brings it more. A node that
     is to leave loses the mark, so that it gets its share again if it stays after all."""
+
+
+class Replacement(msgspec.Struct, frozen=True):
+    """A node has lost its disk and was admitted with a new one (replacement/)."""
+
+    disk: str
+    """The uuid of the new one."""
+    version: int
+    """Of the map that admitted it."""
+    last_group: GroupId
+    """An earlier disk may have voted in groups up to this one."""
 
 
 class Shard(msgspec.Struct, frozen=True):
@@ -132,6 +143,13 @@ class ShardMap(msgspec.Struct, frozen=True):
     """What is done about hot spots."""
     readers: int = 0
     """How many followers of every shard answer reads, whether it is hot or not."""
+    replacements: dict[str, Replacement] | msgspec.UnsetType = msgspec.UNSET
+    """The latest of each node. Not encoded until there is one: older versions compare maps by their bytes."""
+
+    @property
+    def replaced(self) -> dict[str, Replacement]:
+        """`replacements`, empty if there never was one."""
+        return {} if self.replacements is msgspec.UNSET else self.replacements
 
     def places_of(self, shard: ShardId) -> Intervals:
         """What belongs to a shard."""

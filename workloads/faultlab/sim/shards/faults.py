@@ -35,6 +35,7 @@ class ShardsFaults(Faults):
         """`keys`: those that clients use."""
         super().__init__(world, plan)
         self._keys = keys
+        self._wiped: set[str] = set()
         self._armed: dict[int, Action] = {}
         world.observer.on_step = self._stepped
 
@@ -46,6 +47,21 @@ class ShardsFaults(Faults):
         """Waits for its step."""
         self._armed[action.id] = action
         return nothing
+
+    def wipe(self, action: Action, name: str) -> Undo | None:
+        """A node loses its disk, provided that every group keeps a majority."""
+        world = self._world
+        if world.options.replicas < 3 or world.config.directory == (name,) or world.observer.map is None:
+            return None
+        for other in self._wiped - {name}:
+            process = world.machines[other].process
+            if process is None or process.node.rejoin.waiting_for() is not None:
+                return None
+        undo = self.stop(action, name, power=True)
+        if undo is not None:
+            self._wiped.add(name)
+            world.wipe(name)
+        return undo
 
     def _order(self, how: Callable[[ShardMap], ShardMap], tries: int) -> Undo | None:
         leader = self._world.leader()
@@ -133,6 +149,7 @@ class ShardsFaults(Faults):
     kinds: ClassVar[Mapping[str, Callable[[Any, Action, str], Undo | None]]] = {
         **Faults.kinds,
         "order": order,
+        "wipe": wipe,
         **dict.fromkeys(AIMED, arm),
     }
 

@@ -22,6 +22,8 @@ MARKS = MappingProxyType(
         "old route refused": "A command came to a group that had given its keys away.",
         "refused write done elsewhere": "What had come by an old route was sent to the right group.",
         "write waited for a move": "A command came while its keys were served by nobody.",
+        "part sent in chunks": "A part of a move was too long for one log entry.",
+        "node replaced": "A node that had lost its disk joined a group under a new id.",
         "group ended": "A node gave up a group whose places had gone.",
         "group's snapshot read back": "A group went on from its own snapshot after a restart.",
         "group's snapshot installed": "A member of a group went on from its leader's snapshot.",

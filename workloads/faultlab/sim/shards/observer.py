@@ -70,6 +70,7 @@ class Observer:
         self.on_step: OnStep = lambda *_: None
         self._promised: dict[tuple[str, GroupId], None] = {}
         self._left: dict[tuple[str, GroupId], None] = {}
+        self._disks: dict[tuple[GroupId, str], str] = {}
         self._refused: dict[bytes, None] = {}
 
     def group(self, number: GroupId) -> Group:
@@ -88,6 +89,20 @@ class Observer:
                 self._report(
                     node, f"promise: {node} comes back without group {group}, of which it was a member"
                 )
+
+    def wiped(self, node: str) -> None:
+        """A node has lost its disk, and with it what it had promised."""
+        self._promised = {key: None for key in self._promised if key[0] != node}
+        self._left = {key: None for key in self._left if key[0] != node}
+        for group in self.groups.values():
+            group.safety.left(node)
+
+    def runs_as(self, node: str, group: GroupId, member_id: str, disk: str) -> None:
+        """A node runs its member of a group under this id."""
+        if self._disks.setdefault((group, member_id), disk) != disk:
+            self._report(node, f"promise: {member_id} is back in group {group} with another disk")
+        if member_id != node:
+            self._marks.reach("node replaced")
 
     def founded(self, node: str, group: GroupId) -> None:
         """A node becomes a member of a group."""
@@ -160,7 +175,7 @@ class Observer:
                 self._owns(node, group, store.ownership.owned)
             if is_step:
                 self._stepped(node, group, _decode(entry.data), result)
-            elif entry.data:
+            elif entry.data and entry.kind == EntryKind.COMMAND:
                 self._served(entry.data, result)
         else:
             self._directed(node, store)
@@ -183,6 +198,8 @@ class Observer:
             self._marks.reach("cancelled in time" if stands == b"refused" else "cancelled too late")
         elif step is Step.TAKE and result == [b"taking", 0, None]:
             seen.part, seen.has_copies = 0, False
+        elif step is Step.CHUNK:
+            self._marks.reach("part sent in chunks")
         elif step in (Step.COPY, Step.FINISH):
             self._part(seen, args)
         self._of_move("after", args, node)

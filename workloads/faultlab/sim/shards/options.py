@@ -48,6 +48,9 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     part_keys: int = 2
     """What goes to another group at once."""
     few_changes: int = 1
+    move_chunk_bytes: int = 512 * 1024
+    wipes: float = 0
+    """How many lost disks are to be expected."""
     network: NetworkOptions = NetworkOptions()
     disk_ns: int = 300_000
     clients: ClientOptions = ClientOptions()
@@ -110,4 +113,6 @@ def draw_options(rng: Random) -> Options:
         orders=rng.choice((3, 6, 10)),
         aimed=rng.choice((0, 6, 12)),
         faults={kind: mean * intensity for kind, mean in _FAULTS.items() if rng.random() < 0.6},
+        move_chunk_bytes=48 if rng.random() < 0.2 else 512 * 1024,
+        wipes=rng.choice((0, 0, 4)),
     )

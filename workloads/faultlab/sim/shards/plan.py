@@ -29,6 +29,7 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
     ]
     drafts += [_order(rng, options) for _ in _so_many(rng, options.orders)]
     drafts += [_aimed(rng, options) for _ in _so_many(rng, options.aimed)]
+    drafts += [_fault(rng, "wipe", options) for _ in _so_many(rng, options.wipes)]
     drafts.sort(key=lambda action: action.at_ns)
     return tuple(msgspec.structs.replace(action, id=place) for place, action in enumerate(drafts))
 

@@ -153,6 +153,8 @@ def unsettled(world: ShardsWorld) -> str | None:
         name, node = process.machine.name, process.node
         if node.maps.version != current.version:
             return f"{name} has version {node.maps.version} of the map, and there is {current.version}"
+        if (waiting := node.rejoin.waiting_for()) is not None:
+            return f"{name} is not ready: {waiting}"
         wanted = {*current.groups_of(name), *([DIRECTORY] if name in world.config.directory else [])}
         if wanted != {*node.groups}:
             return f"{name} has the groups {sorted(node.groups)}, and should have {sorted(wanted)}"

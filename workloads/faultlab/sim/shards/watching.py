@@ -40,6 +40,7 @@ class SimNode(ShardNode):
     def _run_group(self, group: GroupId) -> None:
         super()._run_group(group)
         node = self.groups[group].node
+        self._observer.runs_as(self._name, group, node.member_id, self._under.log.uuid)
         node.store = cast("KeyValueStore", WatchedStore(node.store, self._name, group, self._observer))
 
 

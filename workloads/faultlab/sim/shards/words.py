@@ -9,7 +9,7 @@ from faultlab.raft.errors import MalformedMessage
 from faultlab.raft.forwarding import REQUEST_CHANNEL
 from faultlab.raft.messages import Heartbeat, HeartbeatResponse, Message, decode
 from faultlab.sharding.directory.maps import MAP_CHANNEL
-from faultlab.sharding.groups.links import GROUPS_CHANNEL, read_parts
+from faultlab.sharding.groups.links import ADDRESSED, GROUPS_CHANNEL, read_addressed, read_parts
 from faultlab.sharding.placement.shard_map import GroupId
 from faultlab.sharding.router.envelope import unwrap
 from faultlab.sharding.store.steps import FIRST_STEP, Step
@@ -46,7 +46,10 @@ def is_routine(event: TraceEvent) -> bool:
 
 
 def _messages(event: TraceEvent) -> Iterator[tuple[GroupId, Message]]:
-    for group, data in read_parts(event.data):
+    for part in read_parts(event.data):
+        group, data = part
+        if group == ADDRESSED:
+            group, _, _, data = read_addressed(data)
         try:
             for message in decode(data):
                 yield group, message

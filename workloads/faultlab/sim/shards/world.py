@@ -15,6 +15,7 @@ from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sharding.groups.shared_log import SharedLog, SharedLogSettings, open_shared_log
 from faultlab.sharding.node import TICKS_PER_HEARTBEAT, ShardNode, Under
 from faultlab.sharding.placement.shard_map import DIRECTORY, GroupId
+from faultlab.sharding.replacement import disks
 from faultlab.sharding.router.keys import first_key
 from faultlab.sharding.store.mover import Pace
 
@@ -74,7 +75,8 @@ class ShardsWorld(World[ShardNode]):
         process: Process[ShardNode] = Process(machine, name, 0)
         rng = self.streams.stream(f"member/{name}/{process.life}")
         settings = SharedLogSettings(options.segment_bytes, options.node_snapshot_bytes)
-        if list_if_there(machine.files, DATA_DIR / name / SNAPSHOTS):
+        directory = disks.current_directory(machine.files, DATA_DIR, name)
+        if list_if_there(machine.files, DATA_DIR / directory / SNAPSHOTS):
             self.marks.reach("node's snapshot read back")
         teller = SimTeller(name, machine.clock, f"{name}/{process.life}", self.recorder)
         try:
@@ -82,11 +84,11 @@ class ShardsWorld(World[ShardNode]):
                 machine.files,
                 DATA_DIR,
                 CLUSTER,
-                name,
+                directory,
                 process,
                 process.disk,
                 settings,
-                lambda: f"{rng.getrandbits(128):032x}",
+                lambda: disks.disk_uuid(directory, f"{rng.getrandbits(128):032x}"),
             )
             under = Under(
                 cast("SharedLog", WatchedLog(log, name, self.observer)),
@@ -98,8 +100,12 @@ class ShardsWorld(World[ShardNode]):
                 core_settings=self._core_settings,
                 group_settings=self._group_settings,
                 pace=Pace(
-                    options.copy_bytes_per_s, part_keys=options.part_keys, few_changes=options.few_changes
+                    options.copy_bytes_per_s,
+                    part_keys=options.part_keys,
+                    few_changes=options.few_changes,
+                    chunk_bytes=options.move_chunk_bytes,
                 ),
+                on_superseded=lambda: self.violated(name, f"promise: the only disk of {name} was retired"),
             )
             process.uuid, process.known, process.watch = log.uuid, dict(log.known_peers), teller
             process.node = SimNode(
@@ -150,8 +156,16 @@ class ShardsWorld(World[ShardNode]):
         """As clients.Watcher; what matters here the observer sees (observer.py)."""
 
     def admits(self, changed: Process[Any]) -> bool:
-        """As World.admits: nobody loses data here but what was never durable."""
-        return changed is not None
+        """As World.admits: a replacement, and nobody else."""
+        return disks.is_replacement(changed.uuid)
+
+    def wipe(self, name: str) -> None:
+        """The stopped node has an empty disk, and a peer has refused it once."""
+        machine = self.machines[name]
+        machine.files.wipe()
+        machine.mend()
+        disks.begin_replacement(machine.files, DATA_DIR, name)
+        self.observer.wiped(name)
 
     def _start_again(self, name: str) -> None:
         if not self.machines[name].held and not self.start(name):

@@ -1,0 +1,23 @@
+"""What nodes announce in the peer handshake, so that nobody writes what another node cannot read.
+
+Nodes of the first release announce nothing, which counts as 0.
+"""
+
+from collections.abc import Callable, Iterable
+
+NODE_VERSION = 1
+"""1: knows `Step.CHUNK` and `ShardMap.replacements`."""
+
+
+def version_problem(nodes: Iterable[str], version_of: Callable[[str], int | None]) -> str | None:
+    """Why the features of NODE_VERSION cannot be used with these nodes; None if they can.
+
+    `version_of(node)` is None for a node that this process has not been connected to.
+    """
+    for node in nodes:
+        version = version_of(node)
+        if version is None:
+            return f"{node} cannot be reached, so its version is unknown"
+        if version < NODE_VERSION:
+            return f"{node} runs an older version"
+    return None
