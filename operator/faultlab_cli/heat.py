@@ -2,11 +2,13 @@
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
+from math import ceil
 from typing import Final
 
 from rich.console import Console
 from rich.text import Text
 
+from faultlab.contract.heat import HOTTEST, LEVELS, node_levels
 from faultlab.contract.run import HeatMap, HeatMark
 
 BLOCKS: Final = "▁▂▃▄▅▆▇█"
@@ -21,7 +23,12 @@ def print_heat(console: Console, heat: HeatMap) -> None:
     """The rows of the first group; the report has all. Nothing where the terminal is too narrow."""
     rows = [row for row in heat.rows if row.group == heat.rows[0].group]
     names = max((len(row.name) for row in rows), default=0)
-    unit = f"{heat.greatest:,.0f} {heat.unit}"
+    levels = node_levels(heat)
+    unit = (
+        f"{HOTTEST} times the mean or more, {BLOCKS[0]} is even"
+        if levels
+        else f"{heat.greatest:,.0f} {heat.unit}"
+    )
     columns = len(rows[0].values) if rows else 0
     width = min(columns, console.width - names - 6)
     if width < min(NARROWEST, columns) or not rows:
@@ -29,7 +36,8 @@ def print_heat(console: Console, heat: HeatMap) -> None:
     ends = [columns * place // width for place in range(width + 1)]
     console.print(Text(f"  {heat.title}: {rows[0].group}, {BLOCKS[-1]} is {unit}", style="dim"))
     for row in rows:
-        blocks = "".join(_blocks(row.values, ends, heat.greatest))
+        values, top = (levels[row.name], LEVELS) if row.name in levels else (row.values, heat.greatest)
+        blocks = "".join(_blocks(values, ends, top))
         console.print(Text.assemble((f"  {row.name:>{names}}  ", "bold"), blocks), no_wrap=True)
     marks = "".join(_marks(heat, ends)).rstrip()
     if marks:
@@ -47,7 +55,7 @@ def _blocks(values: Sequence[float | None], ends: Sequence[int], top: float) -> 
         elif max(known) <= 0:
             yield NOTHING
         else:
-            yield BLOCKS[min(len(BLOCKS) - 1, int(max(known) / top * len(BLOCKS)))]
+            yield BLOCKS[ceil(max(known) / top * len(BLOCKS)) - 1]
 
 
 def _marks(heat: HeatMap, ends: Sequence[int]) -> Iterator[str]:

@@ -3,7 +3,7 @@
 The colours differ in lightness above all, so they can be told apart by everybody, and in print.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from html import escape
 from itertools import groupby
@@ -11,14 +11,15 @@ from typing import Final
 
 import msgspec
 
+from faultlab.contract.heat import EVEN, HOTTEST, LEVELS, NODES, node_levels
 from faultlab.contract.run import HeatMap, HeatMark
 from faultlab_operator.report.frame import BOTTOM, RIGHT, TOP, WIDTH, Frame, chart, room_for
 from faultlab_operator.report.sections import section
 from faultlab_operator.report.svg import element
 from faultlab_operator.scenario.times import NS_PER_S
 
-LEVELS: Final = 8
-"""Of heat, above none at all; as many as page.css has colours for."""
+DEMAND_COLOUR: Final = "#4d8fcc"
+"""Of the rows below the nodes. A popular shard is not a problem in itself, so it gets no warning colour."""
 ROW_HEIGHT: Final = 17
 HEADING: Final = 19
 """Above the rows of a group."""
@@ -55,8 +56,15 @@ def legend(heat: HeatMap, top: float, frames: Sequence[Frame]) -> str:
     """What the colours mean; the strongest is for `top`."""
     fault = '<span class="swatch band">fault</span>' if any(frame.bands for frame in frames) else ""
     swatches = "".join(f'<i class="h{level}"></i>' for level in range(LEVELS + 1))
+    nodes = name = ""
+    if any(row.group == NODES for row in heat.rows):
+        warm = "".join(f'<i class="h{level}"></i>' for level in range(1, LEVELS + 1))
+        nodes = f"<span>{NODES}: under {EVEN} {warm} {HOTTEST} times the mean or more</span>"
+        boxes = (f'<rect x="{16 * at}" width="16" height="9" {_cool(at)}/>' for at in range(LEVELS + 1))
+        swatches = f'<svg width="{16 * (LEVELS + 1)}" height="9" aria-hidden="true">{"".join(boxes)}</svg>'
+        name = f"{escape(heat.rows[-1].group)}: "
     return (
-        f'<p class="legend heat"><span>0 {swatches} {top:,.0f} {escape(heat.unit)}</span>'
+        f'<p class="legend heat">{nodes}<span>{name}0 {swatches} {top:,.0f} {escape(heat.unit)}</span>'
         f'<span class="swatch none">not known</span>{fault}</p>'
     )
 
@@ -67,6 +75,7 @@ def heat_map(heat: HeatMap, frame: Frame, top: float) -> str:
     places: dict[str, float] = {}
     body: list[str] = []
     y = float(TOP)
+    nodes = node_levels(heat)
     for group, rows in groupby(heat.rows, key=lambda row: row.group):
         body.append(element("text", group, class_="heat-group", x=frame.left, y=y + HEADING - 6))
         y += HEADING
@@ -75,7 +84,8 @@ def heat_map(heat: HeatMap, frame: Frame, top: float) -> str:
             body.append(
                 element("text", row.name, class_="tick", x=frame.left - 8, y=y + 12, text_anchor="end")
             )
-            body += _cells(heat, row.values, frame, y, top)
+            levels = nodes[row.name] if group == NODES else [_level(value, top) for value in row.values]
+            body += _cells(heat, levels, frame, y, _cool if nodes and group != NODES else _warm)
             y += ROW_HEIGHT
     shown = [mark for mark in heat.marks if frame.start_s <= mark.time_ns / NS_PER_S <= frame.end_s]
     body += _marks(shown, places, frame)
@@ -85,17 +95,25 @@ def heat_map(heat: HeatMap, frame: Frame, top: float) -> str:
     )
 
 
-def _cells(heat: HeatMap, values: Sequence[float | None], frame: Frame, y: float, top: float) -> list[str]:
+def _warm(level: int) -> str:
+    return f'class="h{level}"'
+
+
+def _cool(level: int) -> str:
+    return f'fill="{DEMAND_COLOUR}" fill-opacity="{0.04 + 0.56 * level / LEVELS:.2f}"'
+
+
+def _cells(
+    heat: HeatMap, levels: Sequence[int | None], frame: Frame, y: float, paint: Callable[[int], str]
+) -> list[str]:
     """One rectangle for each stretch of one colour."""
     cells = []
     column = 0
-    for level, run in groupby(values, key=lambda value: _level(value, top)):
+    for level, run in groupby(levels):
         begin, column = column, column + len(list(run))
         x1, x2 = (_x(heat.start_ns + at * heat.column_ns, frame) for at in (begin, column))
         if level is not None and x2 > x1:
-            cells.append(
-                f'<path class="h{level}" d="M{x1:.1f} {y:.0f}H{x2:.1f}v{ROW_HEIGHT - 1}H{x1:.1f}z"/>'
-            )
+            cells.append(f'<path {paint(level)} d="M{x1:.1f} {y:.0f}H{x2:.1f}v{ROW_HEIGHT - 1}H{x1:.1f}z"/>')
     return cells
 
 

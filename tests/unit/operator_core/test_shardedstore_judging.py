@@ -191,7 +191,7 @@ def test_balance_is_that_of_the_loads_last_seconds() -> None:
     value, said = SYSTEM.measures["balanced"].take(loaded(HOT + COOL + LAST))
     assert value == pytest.approx(1.1)
     assert said == "in the last 5 s demo-0 had 330 operations/s, and the mean of 4 nodes was 300"
-    assert SYSTEM.measures["balanced"].take(loaded([])) == (None, "no node told of any load")
+    assert SYSTEM.measures["balanced"].take(loaded([])) == (None, "no node reported any load")
 
 
 def test_the_final_read_makes_no_hot_spots() -> None:

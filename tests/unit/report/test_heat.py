@@ -149,3 +149,13 @@ def test_a_terminal_shows_the_first_group_in_blocks_and_nothing_where_it_is_too_
         print_heat(Console(file=out, width=width), wide)
         found = [line for line in out.getvalue().splitlines() if line.startswith("  store-3  ")]
         assert [len(line) - 11 for line in found] == ([rows] if rows else [])
+
+
+def test_a_cured_store_looks_calm_although_it_serves_more_and_a_shard_stays_popular() -> None:
+    rows = [HeatRow(f"n{at}", "nodes", (12.0 if at else 100.0, 85.0)) for at in range(4)]
+    heat = HeatMap("Load", "", "operations/s", 0, S, (*rows, HeatRow("shard 1", "shards", (90.0, 240.0))))
+    svg = drawn(heat, Frame(0.0, 2.0, (), (), left=102), heat.greatest)
+    assert re.findall(r'class="(h[2-8])" d="M([\d.]+) \d+H([\d.]+)', svg) == [("h8", "102.0", "602.0")]
+    out = StringIO()
+    print_heat(Console(file=out, width=80), heat)
+    assert out.getvalue().splitlines()[1:3] == ["  n0  █▁", "  n1  ▁▁"]

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from faultlab.contract.heat import NODES
 from faultlab.contract.run import HeatMap, HeatMark, HeatRow, RunEvent
 from faultlab.contract.sharding import LoadPicture
 from faultlab_operator.systems.contract import SystemRun
@@ -27,8 +28,9 @@ MARKED: Final = ("CureApplied", "HotSpotFound", "CureEnded", "MoveCancelled", "M
 """What is marked, the most telling first: where there is too much of it, the last are left out."""
 
 ABOUT: Final = (
-    "A row for each node, and below for each shard, which is a part of the keys that some node answers for. "
-    "In an even store all nodes look alike. A row that stands out is a hot spot."
+    "The node rows compare each node's load with the mean of all nodes: a node that stands out is a hot "
+    "spot. The shard rows, in blue, show which part of the keys clients ask for. A shard can stay popular "
+    "after a cure; that does no harm as long as the nodes share its load."
 )
 
 _decode = msgspec.json.Decoder(LoadPicture).decode
@@ -105,7 +107,7 @@ def balance(run: SystemRun) -> tuple[float | None, str]:
     last = spread(pictures(run))
     value = None if last is None else last.max_to_mean
     if last is None or value is None:
-        return None, "no node told of any load"
+        return None, "no node reported any load"
     busiest = max(last.nodes, key=lambda name: last.nodes[name])
     mean = sum(last.nodes.values()) / len(last.nodes)
     return value, (
@@ -135,7 +137,7 @@ def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
     column_ns = -(-seconds // MAX_COLUMNS) * NS_PER_S
     ends = range(first_ns + column_ns, told[-1][0] + column_ns, column_ns)
     columns = [_told_in(told, end_ns - column_ns, end_ns) for end_ns in ends]
-    nodes = _rows("nodes", [[each.nodes for each in column] for column in columns])
+    nodes = _rows(NODES, [[each.nodes for each in column] for column in columns])
     shards = _rows("shards", [[each.shards for each in column] for column in columns])
     rows = (*nodes, *_hottest(shards))
     return HeatMap(

@@ -28,6 +28,8 @@ LOOK_S = 0.5
 """Between two looks at the loads."""
 PICTURE_S = 1.0
 KEPT_DECISIONS = 20
+POPULAR_SHARE = 0.1
+"""Of all operations: a key with at least this much is worth mentioning."""
 
 
 class Looks(Protocol):
@@ -86,7 +88,9 @@ class Thermostat:
         picture = self._loads.picture(now_s)
         busiest = max(picture.nodes, key=picture.nodes.__getitem__, default=None)
         if busiest is not None:
-            message = f"sees that {busiest} serves most, {picture.nodes[busiest]:.0f} operations/s"
+            message = (
+                f"sees that {busiest} is the busiest node, with {picture.nodes[busiest]:.0f} operations/s"
+            )
             self._teller.tell("LoadSeen", message, "checkpoint", detail=msgspec.json.encode(picture).decode())
 
     def _look(self, now_s: float, current: ShardMap) -> None:
@@ -101,7 +105,7 @@ class Thermostat:
         mitigator.settings, mitigator.readers = settings, current.readers
         before = {(spot.kind, spot.where): spot for spot in mitigator.hot_spots}
         decisions = mitigator.look(now_s, current, self._loads.samples(now_s))
-        self._tell_spots(before, {(spot.kind, spot.where): spot for spot in mitigator.hot_spots})
+        self._tell_spots(now_s, before, {(spot.kind, spot.where): spot for spot in mitigator.hot_spots})
         new = current
         done: list[Decision] = []
         for decision in decisions:
@@ -119,14 +123,15 @@ class Thermostat:
         if new is not current:
             self._controller.change(new, lambda changed: self._changed(done, changed))
 
-    def _tell_spots(self, before: Mapping[Spot, HotSpot], now: Mapping[Spot, HotSpot]) -> None:
+    def _tell_spots(self, now_s: float, before: Mapping[Spot, HotSpot], now: Mapping[Spot, HotSpot]) -> None:
         for key in now.keys() - before.keys():
-            message = (
-                f"finds a hot {key[0]}, {key[1]}: the busiest node has {now[key].heat:.2f} times the mean"
-            )
-            self._teller.tell("HotSpotFound", message, detail=key[1])
+            spot = now[key]
+            cause = "" if spot.kind == "node" else f" because of {spot.where}"
+            message = f"says that {spot.node} is a hot spot{cause}: it carries {spot.heat:.2f} times the mean"
+            self._teller.tell("HotSpotFound", message, detail=spot.where)
         for key in before.keys() - now.keys():
-            self._teller.tell("HotSpotGone", f"says that {key[1]} is hot no more", detail=key[1])
+            message = f"says that {describe_relief(before[key], self._loads, now_s)}"
+            self._teller.tell("HotSpotGone", message, detail=key[1])
 
     def _scattered(self, decision: Decision, why_not: str) -> None:
         self._write_down(decision, acted=not why_not, why=why_not)
@@ -140,3 +145,16 @@ class Thermostat:
         kind = "CureEnded" if decision.spot is None else "CureApplied" if acted else "CureRefused"
         self._teller.tell(kind, f"decides: {what}", detail=decision.cure)
         self.decisions.append(DecisionStatus(self._teller.clock.wall_time(), decision.cure, what, acted))
+
+
+def describe_relief(spot: HotSpot, loads: Loads, now_s: float) -> str:
+    """How a hot spot ended. It is the node that cools down: the key may be as popular as before."""
+    if all(sample.node != spot.node for sample in loads.samples(now_s)):
+        return f"{spot.node}, which was a hot spot, no longer reports its load"
+    relief = f"{spot.node} no longer stands out"
+    if spot.kind == "key" and spot.key is not None:
+        name = spot.key.decode("utf-8", "replace")
+        share = next((hot.share for hot in loads.hot_keys(now_s) if hot.key == name), 0.0)
+        if share >= POPULAR_SHARE:
+            return f"{relief}, although {spot.where} still gets {share:.0%} of all operations"
+    return relief

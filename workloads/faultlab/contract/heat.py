@@ -1,0 +1,45 @@
+"""The scale of the node rows of a heat map, shared by report and terminal.
+
+A hot spot is a node that carries more than the others. On a scale of absolute load, a store that serves more
+after a cure would look hotter than before it.
+"""
+
+from statistics import fmean
+from typing import Final
+
+from .run import HeatMap
+
+NODES: Final = "nodes"
+"""The group of rows that is drawn on this scale."""
+LEVELS: Final = 8
+EVEN: Final = 1.25
+"""Below this multiple of the mean a node is at level 1."""
+HOTTEST: Final = 2.75
+"""From this multiple on it is at the highest level."""
+_NOISE: Final = 0.1
+"""Of the highest load of any node. Below it, differences are chance."""
+
+
+def node_levels(heat: HeatMap) -> dict[str, list[int | None]]:
+    """By node, a level for each column: None where the load is unknown, 0 where there is none."""
+    rows = [row for row in heat.rows if row.group == NODES]
+    columns = [
+        [value for value in column if value is not None] or [0.0]
+        for column in zip(*(row.values for row in rows), strict=True)
+    ]
+    noise = _NOISE * max(map(max, columns), default=0.0)
+    means = [fmean(column) for column in columns]
+    return {
+        row.name: [_level(value, mean, noise) for value, mean in zip(row.values, means, strict=True)]
+        for row in rows
+    }
+
+
+def _level(value: float | None, mean: float, noise: float) -> int | None:
+    if value is None:
+        return None
+    if value <= 0:
+        return 0
+    if value < max(EVEN * mean, noise):
+        return 1
+    return min(LEVELS, 2 + int((value / mean - EVEN) / (HOTTEST - EVEN) * (LEVELS - 2)))
