@@ -10,11 +10,10 @@ metadata:
 spec:
   title: Everybody reads one key, and it gets cached
   description: >
-    Each key belongs to one shard, and a shard has one leader. So more nodes do not help against a key that
-    everybody wants: its leader refuses what is too much for it, and the others have hardly anything to do.
-    The mitigator finds the key and lets every node answer reads of it from what it heard in the last half
-    second. The price: such an answer may be as old as that. With mode "off" nearly half of the load is
-    refused to the end.
+    Each key belongs to one shard, and a shard has one leader. So more nodes do not help with a key that
+    everybody wants: its leader refuses the excess while the others are nearly idle. The mitigator finds the
+    key and lets every node answer reads of it from a cache. The price: such an answer may be half a second
+    old. With mode "off", nearly half of the load is refused until the end.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: ShardedStore

@@ -7,12 +7,12 @@ kind: Scenario
 metadata:
   name: celebrity-writes
 spec:
-  title: Everybody counts up one counter, and it gets parts
+  title: Everybody increments one counter, and it gets split
   description: >
-    A cache does not help against writes: somebody has to carry them out. A counter can be counted in several
-    places, as the order of its increments does not matter, and whoever reads it adds them up. The price: a
-    read asks all places, and an increment no longer answers with the whole. So this is done only to keys that
-    the store's settings name. With mode "off" nearly half of the load is refused to the end.
+    A cache does not help with writes: some node has to apply them. But a counter can be split into parts,
+    because the order of increments does not matter, and a read adds the parts up. The price: a read asks
+    every part, and an increment no longer returns the total. So this is done only to keys that the store's
+    settings name. With mode "off", nearly half of the load is refused until the end.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: ShardedStore

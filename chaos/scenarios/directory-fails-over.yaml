@@ -7,12 +7,12 @@ kind: Scenario
 metadata:
   name: directory-fails-over
 spec:
-  title: Who keeps the map dies, and nothing is lost
+  title: The directory's leader dies, and nothing is lost
   description: >
-    A map says which shard has which keys, and which nodes have which shard. Whoever kept it alone would be a
-    single point of failure. Here three nodes keep it, and the one that leads them also directs the moves. It
-    is killed while demo-4 gives its shards away. Clients go on: they need the map only to find their way, and
-    each shard knows by itself what it owns. The next leader reads in the map what was under way.
+    A map says which shard has which keys, and which nodes have which shard. On one node it would be a single
+    point of failure. Here three nodes keep it, and their leader also directs the moves. That leader is killed
+    while demo-4 is being drained. Clients carry on: they need the map only for routing, and each shard knows
+    what it owns. The next leader finds the unfinished moves in the map.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: ShardedStore

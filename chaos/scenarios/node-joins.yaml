@@ -8,10 +8,10 @@ metadata:
 spec:
   title: A node joins, and a quarter of the keys goes there
   description: >
-    With a plain "hash modulo number of nodes" a fourth node would change the place of three keys in four.
-    Here keys belong to shards and shards to nodes: just those shards move that the new node is to have. Each
-    is copied while it serves, then what has changed meanwhile, and at the end there is a stop of some
-    milliseconds in which it changes hands. Clients see none of it but a slower answer.
+    With a plain "hash modulo number of nodes", a fourth node would move three keys in four. Here keys belong
+    to shards and shards to nodes, so only the new node's shards move. Each is copied while it serves, then
+    the changes made meanwhile follow, and finally it pauses for a few milliseconds to change hands. Clients
+    notice only a slower answer.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: ShardedStore

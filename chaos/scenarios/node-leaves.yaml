@@ -8,10 +8,10 @@ metadata:
 spec:
   title: A node leaves, and takes nothing with it
   description: >
-    What kubectl scale does to a store: there must never be a moment at which a key has fewer copies than it
-    should. So the node that leaves is drained: its shards are copied to others, and change hands one after
-    the other. The pod is deleted when it holds nothing any more. No node but the last can go, as with any
-    StatefulSet, and the first three keep the map.
+    When kubectl scales a store down, no key may ever have fewer copies than it should. So the node that
+    leaves is drained: its shards are copied to other nodes and change hands one after another. Its pod is
+    deleted once it holds nothing. As in any StatefulSet only the last node can leave, and the first three
+    keep the map.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: ShardedStore

@@ -8,11 +8,10 @@ metadata:
 spec:
   title: The network breaks while keys change hands
   description: >
-    demo-4 is to leave, so its shards pass to the other nodes, and in the midst of that demo-3 is cut off for
-    five seconds: it holds some of these shards, and gets others. This is how stores lose writes: the old
-    owner believes that it still has a key, the new one that it has it already. Here one entry in one log is
-    the moment at which a key changes hands. Where the cut is in the way, the move waits, or goes on with the
-    majority that is left, and clients are told to ask again.
+    demo-4 is leaving, so its shards move to the other nodes. Meanwhile demo-3, which holds some of these
+    shards and receives others, is cut off for five seconds. This is how stores lose writes: the old owner and
+    the new one both believe they have a key. Here a key changes hands with one entry in one log. A move that
+    the cut affects waits, or continues with the remaining majority, and clients are asked to retry.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: ShardedStore

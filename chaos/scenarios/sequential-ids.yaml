@@ -9,11 +9,11 @@ metadata:
 spec:
   title: Ascending ids, and one node that gets them all
   description: >
-    Where keys are divided by ranges, neighbours lie together: good for whoever wants all of March, bad for
-    ids that count up, as a database gives them. Each new one goes to the last range. To split that helps for
-    a moment: the next ids are behind the cut again. So the mitigator gives new keys one of sixteen hashes in
-    front, from an id on that will come in about ten seconds, when every node knows of it. The price: whoever
-    wants them in order has to ask sixteen places. With mode "off" one node has everything to the end.
+    Range partitioning keeps neighbouring keys together: good for reading all of March, bad for ascending ids,
+    which all go to the last range. Splitting that range helps only for a moment, as the next ids are past the
+    split again. So the mitigator prefixes new keys with one of sixteen hashes, starting with an id that is
+    due in about ten seconds, when every node knows the rule. The price: reading them in order takes sixteen
+    requests. With mode "off", one node carries everything until the end.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: ShardedStore

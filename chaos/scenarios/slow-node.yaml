@@ -9,11 +9,11 @@ metadata:
 spec:
   title: A slow node gets less to do
   description: >
-    All keys are wanted alike and every node leads as many shards, which is fair only among equals. demo-2
-    does 40 operations a second and the others 100, as an older machine or one with a noisy neighbour would.
-    The mitigator measures load by what a node can do, and has others lead some of its shards. They have
-    copies of these already, so that costs a moment and no copying. With mode "off" demo-2 refuses a third of
-    what it is asked.
+    All keys are equally popular and every node leads the same number of shards, which is fair only among
+    equal nodes. demo-2 serves 40 operations a second and the others 100, like an older machine or one with a
+    noisy neighbour. The mitigator measures load against capacity and lets other nodes lead some of its
+    shards. They already have replicas, so nothing is copied. With mode "off", demo-2 refuses a third of its
+    requests.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: ShardedStore

@@ -10,12 +10,11 @@ metadata:
 spec:
   title: A few keys are wanted most, and shards make room
   description: >
-    By Zipf's law the second key is wanted half as often as the first, the third a third as often, and so on:
-    of 1,000 keys ten have two fifths of the load. This store divides keys by ranges that it had to guess
-    before it had any, and all of them fell into one. The mitigator cuts the hot range where half of its load
-    lies on either side, and gives one half to a cooler node, until no node stands out. Keys move under load,
-    and no read or write is lost or out of order. With mode "off" one node has everything and refuses two
-    thirds.
+    By Zipf's law the second key is requested half as often as the first, the third a third as often, and so
+    on: ten of 1,000 keys get two fifths of the load. This store had to guess its ranges before it had any
+    keys, and all keys fell into one. The mitigator splits the hot range into halves of equal load and gives
+    one to a cooler node, until no node stands out. Keys move under load, and no read or write is lost or
+    reordered. With mode "off", one node gets everything and refuses two thirds.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: ShardedStore

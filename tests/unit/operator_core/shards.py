@@ -34,6 +34,7 @@ class FakeStore:
         self.hot_keys: tuple[KeyLoad, ...] = ()
         self.decisions: tuple[DecisionStatus, ...] = ()
         self.version = 1
+        self.rejoining: set[str] = set()
         for node in nodes:
             node.say_status = lambda name=node.name: self.status_of(name)  # type: ignore[misc]
             node.take_order = lambda _path, body, name=node.name: self.take(name, body)  # type: ignore[misc]
@@ -46,7 +47,9 @@ class FakeStore:
             role="leader" if name == self.leader else "follower",
             term=1,
             leader=self.leader,
-            ready=self.nodes[name].ready,
+            ready=self.nodes[name].ready and name not in self.rejoining,
+            rejoining=name in self.rejoining,
+            not_ready_reason="it has lost its disk" if name in self.rejoining else None,
             started_at="2026-01-01T00:00:00Z",
             map_version=self.version,
         )

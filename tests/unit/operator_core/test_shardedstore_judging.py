@@ -65,7 +65,7 @@ def test_places_that_are_given_before_they_are_taken_have_one_owner() -> None:
     ],
 )
 def test_places_that_two_groups_own_at_once_are_found(events: Sequence[RunEvent]) -> None:
-    assert "places were owned twice, by group" in str(owners(*events)[1])
+    assert "keys were owned twice, by group" in str(owners(*events)[1])
 
 
 def test_what_a_new_leader_tells_may_have_happened_before_it_led() -> None:
@@ -214,7 +214,7 @@ def test_what_was_refused_counts_in_the_loads_last_seconds() -> None:
     run = loaded([])._replace(operations=early + load + final_read)
     assert SYSTEM.measures["refused"].take(run) == (
         0.25,
-        "in the last 5 s 1 of 4 operations were refused for want of capacity",
+        "in the last 5 s 1 of 4 operations were refused for lack of capacity",
     )
 
 

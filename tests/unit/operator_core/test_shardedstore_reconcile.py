@@ -136,7 +136,12 @@ async def test_nodes_that_join_are_told_of_once_they_answer(lab: Lab, nodes: lis
     assert all(len(order.nodes) == 5 for order in store.orders[told:]), "demo-5 gets nothing yet"
     await until(lambda: "demo-5 has to start" in settled(lab)["message"])
     assert not is_ready(lab)
+    store.rejoining.add("demo-5")
     await nodes[5].start()
+    await until(lambda: "demo-5: it has lost" in lab.condition("ShardedStore", "demo", "Ready")["message"])
+    assert len(store.known) == 5, "nor before it is admitted"
+    store.rejoining.clear()
+    nodes[5].say("MapChanged")
     await until(lambda: is_ready(lab))
     assert len(store.known) == 6
     assert status(lab)["replicas"] == 6

@@ -18,7 +18,7 @@ def check_config(config: ShardsConfig, member: str) -> PeerAddress:
         raise ConfigError(f"node {member!r} is not among settings.nodes ({', '.join(names)})")
     strangers = sorted(set(config.directory) - set(names))
     if strangers or len(config.directory) % 2 == 0:
-        wrong = f"{', '.join(strangers)} are no nodes" if strangers else "their number must be odd"
+        wrong = f"{', '.join(strangers)} are not among the nodes" if strangers else "their number must be odd"
         raise ConfigError(f"directory: {wrong}; name 1 or 3 of {', '.join(names)}")
     if not config.data_dir:
         raise ConfigError('dataDir is ""; name the directory that holds this node\'s log, such as /data')

@@ -87,7 +87,7 @@ class GroupWatch(Watch):
         if event.type == "LeaderElected":
             self._teller.tell("ShardLed", f"leads {self.shard}", "detail", event.term, detail=self.shard)
         elif event.type == "InvariantViolated":
-            message = f"found its own promise broken ({self.shard}, {event.detail})"
+            message = f"detected a broken invariant ({self.shard}, {event.detail})"
             self._teller.tell(event.type, message, "alarm", event.term, detail=event.detail)
 
     def checkpoint(self, store: KeyValueStore) -> None:

@@ -194,4 +194,4 @@ def _said(one: _Told, other: _Told) -> str:
         f"group {each.handover.group} (shard {each.handover.shard}, says {each.event.subject})"
         for each in (one, other)
     )
-    return f"places were owned twice, by {groups}"
+    return f"keys were owned twice, by {groups}"

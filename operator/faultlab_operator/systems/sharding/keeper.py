@@ -82,7 +82,7 @@ class SettingsKeeper:
         leader = directing(views)
         base = None if leader is None else self._services.members.admin_url(key, leader.member)
         if leader is None or base is None:
-            return False, "NoLeader", "no node leads the directory, which has to be told what is wanted"
+            return False, "NoLeader", "the directory has no leader, so the settings cannot be applied"
         known = {node.name for node in leader.nodes}
         if not known:
             return False, "Starting", f"{leader.member} has not made the map yet"
@@ -94,7 +94,7 @@ class SettingsKeeper:
             return False, _reason(leader, wanted), said
         if away is not None:
             return False, SCALING_UP, f"{away} has to start before it gets shards"
-        return True, "SettingsReached", f"the store has {wanted} nodes, and works as it is to"
+        return True, "SettingsReached", f"the store has {wanted} nodes, and its settings are applied"
 
     async def _say(
         self, key: Key, store: ShardedStore, leader: str, base: str, settings: StoreSettings

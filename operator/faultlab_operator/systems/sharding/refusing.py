@@ -16,5 +16,5 @@ def refused(run: SystemRun) -> tuple[float | None, str]:
     load = [each for each in run.operations if last - WINDOW_S * NS_PER_S < each.start <= last]
     busy = sum(1 for each in load if (each.error or "").startswith(NO_CAPACITY))
     return busy / len(load), (
-        f"in the last {WINDOW_S} s {busy:,} of {len(load):,} operations were refused for want of capacity"
+        f"in the last {WINDOW_S} s {busy:,} of {len(load):,} operations were refused for lack of capacity"
     )

@@ -36,11 +36,11 @@ class NodeStatus(Model):
     leads: int | None = Field(default=None, ge=0, description="Shards that it leads.")
     holds: int | None = Field(default=None, ge=0, description="Shards of which it has a copy.")
     operations_per_second: float | None = Field(default=None, ge=0)
-    refused_per_second: float | None = Field(default=None, ge=0, description="For want of capacity.")
+    refused_per_second: float | None = Field(default=None, ge=0, description="For lack of capacity.")
     capacity: float | None = Field(
-        default=None, ge=0, description="Operations a second; as many as it can where none is said."
+        default=None, ge=0, description="Operations per second; unlimited if absent."
     )
-    leaving: bool | None = Field(default=None, description="It gives away all that it has.")
+    leaving: bool | None = Field(default=None, description="It is being drained.")
 
 
 class ShardStatus(Model):
@@ -65,7 +65,7 @@ class MoveStatus(Model):
 
 
 class HotKey(Model):
-    """One of the keys that take most."""
+    """One of the most requested keys."""
 
     key: Annotated[str, Field(max_length=LONGEST_KEY)]
     share: float = Field(ge=0, description="Of all operations of the store.")
@@ -83,9 +83,9 @@ class Decision(Model):
 
 
 class ShardedStoreStatus(Status):
-    """What the operator sees of the store. Who leads the directory tells all but how each node is."""
+    """What the operator sees of the store. Most of it is reported by the directory's leader."""
 
-    replicas: int | None = Field(default=None, ge=0, description="Node pods that are to exist.")
+    replicas: int | None = Field(default=None, ge=0, description="The desired number of node pods.")
     selector: str | None = Field(default=None, max_length=512, description="Label selector of the nodes.")
     ready_nodes: str | None = Field(
         default=None, max_length=16, description="As `kubectl get` shows it: 4/4."
@@ -97,7 +97,7 @@ class ShardedStoreStatus(Status):
     term: int | None = Field(default=None, ge=0, description="The directory's.")
     map_version: int | None = Field(default=None, ge=0)
     max_to_mean: float | None = Field(
-        default=None, ge=0, description="The load of the busiest node in means of all."
+        default=None, ge=0, description="The busiest node's load divided by the mean."
     )
     shard_count: int | None = Field(default=None, ge=0)
     move_count: int | None = Field(default=None, ge=0, description="Moves, splits and merges under way.")
@@ -121,7 +121,7 @@ class ShardedStore(Resource):
         Column("Nodes", ".status.readyNodes", description="Ready nodes of those wanted."),
         Column("Shards", ".status.shardCount", "integer"),
         Column("Moves", ".status.moveCount", "integer", "Moves, splits and merges under way."),
-        Column("Max/Mean", ".status.maxToMean", "number", "The load of the busiest node in means of all."),
+        Column("Max/Mean", ".status.maxToMean", "number", "The busiest node's load divided by the mean."),
         Column("Mitigator", ".spec.mitigator.mode", description="What is done about hot spots."),
         Column("Partitioning", ".spec.partitioning.type", wide=True),
         Column("Directory", ".status.leader", description="Who leads the directory.", wide=True),

@@ -30,29 +30,29 @@ def _same(field: str, default: str) -> str:
 
 
 class Partitioning(Model):
-    """How keys are divided among shards. It cannot be changed: what is stored lies where it says."""
+    """How keys are divided among shards. It cannot be changed: it decides where keys are stored."""
 
     type: PartitioningType = Field(
         default="hash",
         description="range: a shard has neighbouring keys, so that few shards answer a range. hash: every "
         "shard has as many of the 16,384 slots. consistentHash: slots lie on a ring with virtualNodes points "
-        "of each shard. directory: a table says for each slot whose it is.",
+        "of each shard. directory: a table assigns each slot to a shard.",
     )
     split_points: list[Key] = Field(
         default_factory=list,
         max_length=MOST_SHARDS - 1,
-        description="Of range: the keys at which the second shard and those after it begin, in order. What "
+        description="For range: the keys at which the second shard and those after it begin, in order. What "
         "is missing is guessed from the alphabet.",
     )
     virtual_nodes: int | None = Field(
         default=None,
         le=256,
-        description="Of consistentHash: points on the ring for each shard; 64 when left out. More of them "
+        description="For consistentHash: points on the ring for each shard; 64 when left out. More of them "
         "make shards more alike.",
     )
     hash_function: HashFunction | None = Field(
         default=None,
-        description="Of all but range: from a key to its slot; crc16, as in Redis Cluster, when left out.",
+        description="Except for range: maps a key to its slot; crc16, as in Redis Cluster, when left out.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -90,15 +90,13 @@ class Partitioning(Model):
 
 
 class Capacity(Model):
-    """How much nodes serve, so that hot spots show on any machine; what is more is refused with -BUSY."""
+    """How much nodes serve, so that hot spots show on any machine; the excess is refused with -BUSY."""
 
-    operations_per_second: Rate | None = Field(
-        default=None, description="Of each node; as many as it can when left out."
-    )
+    operations_per_second: Rate | None = Field(default=None, description="Per node; unlimited when left out.")
     slow_nodes: dict[str, Rate] = Field(
         default_factory=dict,
         max_length=8,
-        description="By node: what those serve that can do less than the others, as in {demo-2: 100}.",
+        description="Operations per second of nodes that are slower than the others, as in {demo-2: 100}.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -134,20 +132,20 @@ class Mitigator(Model):
         "end of a range are spread by a hash in front.",
     )
     hot_at: float = Field(
-        default=1.25, ge=1.05, le=100, description="A node is hot with so many times the mean load of all."
+        default=1.25, ge=1.05, le=100, description="A node is hot from this multiple of the mean load on."
     )
-    cool_at: float = Field(default=1.1, ge=1, le=100, description="With less than this it is cured.")
+    cool_at: float = Field(default=1.1, ge=1, le=100, description="Below this it is no longer hot.")
     moves_per_minute: int = Field(default=20, ge=0, le=600, description="Moves and splits, at most.")
     stale_reads: Duration = Field(
-        default=Duration("500ms"), description="How old an answer may be that cache gives."
+        default=Duration("500ms"), description="The maximum age of a cached answer."
     )
     linearizable_keys: list[Key] = Field(
-        default_factory=list, max_length=64, description="Beginnings of keys that cache never touches."
+        default_factory=list, max_length=64, description="Prefixes of keys that are never cached."
     )
     sub_shardable_keys: list[Key] = Field(
         default_factory=list,
         max_length=64,
-        description="Beginnings of keys of counters whose INCR may answer with less than the whole; subShard "
+        description="Key prefixes of counters whose INCR may return a partial count; subShard "
         "touches no others.",
     )
 
@@ -169,13 +167,13 @@ class Testing(Model):
         default=None,
         description="Switches one guard of moving shards off. finishBeforeClose: the new nodes take keys "
         "over while the old ones still serve them. serveAnything: nodes do not ask whether a key is theirs. "
-        "reopenUnasked: who hears nothing from the new nodes serves the keys again. partsWithoutNumbers: "
+        "reopenUnasked: a source that gets no answer serves the keys again. partsWithoutNumbers: "
         "keys are copied however late they come.",
     )
 
 
 class ShardedStoreSpec(Model):
-    """What is wanted of a sharded store."""
+    """The desired state of a sharded store."""
 
     nodes: int = Field(
         default=4,
@@ -189,7 +187,7 @@ class ShardedStoreSpec(Model):
         default=16,
         ge=1,
         le=MOST_SHARDS,
-        description="With how many the store begins; splits and merges change it later.",
+        description="The initial number of shards; splits and merges change it later.",
     )
     replicas: int = Field(
         default=3, ge=1, le=7, description="Nodes that hold each shard, as a Raft group: an odd number."
@@ -202,7 +200,7 @@ class ShardedStoreSpec(Model):
         ge=0,
         le=6,
         description="How many followers of every shard answer reads, whether it is hot or not. They "
-        "ask the leader first how far they must be, so their answers are as good as its own.",
+        "first get a read index from the leader, so their answers are linearizable.",
     )
     image: Image | None = Field(
         default=None,

@@ -66,7 +66,7 @@ def test_reads_of_a_celebrity_are_answered_by_all():
     what = store.decisions[0][1].what
     assert "times the mean; " in what
     assert (
-        "of it is reads of user:000007, so any node may answer these from what it heard in the last 500 ms"
+        "of it is reads of user:000007, so any node may answer them from a cache that is at most 500 ms old"
         in what
     )
 

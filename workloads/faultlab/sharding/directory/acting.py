@@ -45,7 +45,7 @@ def next_by_plan(old: ShardMap, loads: Mapping[ShardId, float] | None) -> ShardM
         return old
     leaving = [name for name, node in old.nodes.items() if node.leaving]
     new = [name for name, node in old.nodes.items() if not node.settled and not node.leaving]
-    reason = f"{', '.join(leaving)} is to leave" if leaving else f"{', '.join(new)} has joined"
+    reason = f"draining {', '.join(leaving)}" if leaving else f"{', '.join(new)} has joined"
     steps = rebalance(old, loads)
     if not steps:
         return changes.settled(old)

@@ -109,7 +109,7 @@ def lead_elsewhere(old: ShardMap, shard: ShardId, to: str) -> ShardMap:
     """Another of a shard's nodes is to lead it."""
     here = old.shards[shard]
     if to not in here.nodes:
-        raise NotNow(f"{to} has no member of shard {shard}: {', '.join(here.nodes)} have")
+        raise NotNow(f"{to} has no replica of shard {shard}, which is on {', '.join(here.nodes)}")
     nodes = (to, *(name for name in here.nodes if name != to))
     return next_version(old, shards={**old.shards, shard: replace(here, nodes=nodes)})
 
@@ -203,7 +203,7 @@ def ordered(old: ShardMap, order: MoveOrder) -> ShardMap:
         return begin_move(old, order.shard, nodes, reason)
     at = split_place(old, order.shard) if order.at is None else old.space.place(order.at.encode())
     if at is None:
-        raise NotNow(f"shard {order.shard} owns one place alone, which cannot be split")
+        raise NotNow(f"shard {order.shard} owns only one slot or key, which cannot be split")
     return begin_split(old, order.shard, at, order.to or here.nodes, reason)
 
 
@@ -230,7 +230,7 @@ def _begin(
     reason: str,
 ) -> ShardMap:
     if len(old.shards) + sum(move.kind != "merge" for move in old.moves) >= MAX_GROUPS:
-        raise NotNow(f"{MAX_GROUPS} groups are there already: merge shards, or wait for moves to end")
+        raise NotNow(f"there are {MAX_GROUPS} groups already: merge shards, or wait for moves to end")
     group = old.last_group + 1
     move = Move(
         id=old.last_move + 1,

@@ -85,7 +85,7 @@ class Controller:
         for move in new.moves:
             if move.id > self._told:
                 self._told = move.id
-                message = f"begins {describe(move)}: {move.reason or 'nobody said why'}"
+                message = f"begins {describe(move)}: {move.reason or 'no reason given'}"
                 self._teller.tell("MoveBegun", message, index=move.id, detail=move.kind)
 
     def change(self, new: ShardMap, told: Callable[[bool], None]) -> bool:
@@ -195,7 +195,7 @@ class Controller:
             if result[0] == b"gave":
                 self._end(move, changes.done, "MoveDone", "is done")
             elif result[0] == b"kept":
-                self._end(move, changes.given_up, "MoveCancelled", "was given up")
+                self._end(move, changes.given_up, "MoveCancelled", "was cancelled")
 
         if move.id in self._begun:
             self._ask_once(move.source_group, Kind.READ, steps.ask(move.id), answered)

@@ -81,4 +81,4 @@ def _decode(body: bytes, kind: type[_T]) -> _T:
     try:
         return msgspec.json.decode(body, type=kind)
     except msgspec.MsgspecError as error:
-        raise ValueError(f"the body is no {kind.__name__}: {error}") from error
+        raise ValueError(f"the body is not a valid {kind.__name__}: {error}") from error

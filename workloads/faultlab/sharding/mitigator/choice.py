@@ -68,7 +68,7 @@ def regret(spot: HotSpot, picture: Picture, settings: Mitigation) -> str:
 
 def _compare(other: tuple[Proposal, float], relief: float) -> str:
     """Why it was not this one."""
-    return f"; {_WORDS[other[0].cure]} would {'take less off' if other[1] < relief else 'cost more'}"
+    return f"; {_WORDS[other[0].cure]} would {'help less' if other[1] < relief else 'cost more'}"
 
 
 def describe(spot: HotSpot) -> str:

@@ -85,7 +85,7 @@ def _cures(picture: Picture, readers: int, split_from: Mapping[ShardId, ShardId]
         elif isinstance(rule, SubSharded) and rule.written:
             writes = picture.writes_of(rule.key)
             back = _gathered(picture, picture.shard_of(rule.key), writes)
-            what = f"{words.key(rule.key)} is written {writes:.0f} times a second: again in one place"
+            what = f"{words.key(rule.key)} is written {writes:.0f} times a second: it is one counter again"
             yield Relief(SetRule(replace(rule, written=False)), back, what)
     for shard, place in picture.map.shards.items():
         if shard not in picture.busy and place.readers > readers:

@@ -32,5 +32,5 @@ def cache(spot: HotSpot, picture: Picture, settings: Mitigation) -> Iterator[Pro
             picture.spread(spot.node, hot.reads),
             TO_BE_STALE,
             f"{words.part(hot.reads / picture.seen[spot.node])} of it is reads of {words.key(hot.key)}, so"
-            f" any node may answer these from what it heard in the last {settings.stale_reads_ms} ms",
+            f" any node may answer them from a cache that is at most {settings.stale_reads_ms} ms old",
         )

@@ -29,8 +29,7 @@ def move(spot: HotSpot, picture: Picture, _settings: Mitigation) -> Iterator[Pro
                 LeadElsewhere(shard.shard, node),
                 {spot.node: -load, node: load},
                 1,
-                f"{share} of it is {words.shard(shard.shard)}, so {_who(picture, node)} leads this from now"
-                " on",
+                f"{share} of it is {words.shard(shard.shard)}, so {_who(picture, node)} leads it from now on",
             )
         yield from _copied(spot, picture, shard, share)
 
@@ -46,7 +45,7 @@ def _copied(spot: HotSpot, picture: Picture, shard: ShardSample, share: str) -> 
         MoveShard(shard.shard, (node, *(member for member in members if member != spot.node))),
         {spot.node: -load, node: load},
         TO_FOUND_A_GROUP + shard.keys / KEYS_LIKE_A_LEADER,
-        f"{share} of it is {words.shard(shard.shard)}, so this goes to {_who(picture, node)}, with its"
+        f"{share} of it is {words.shard(shard.shard)}, so it moves to {_who(picture, node)}, with its"
         f" {shard.keys} keys",
     )
 

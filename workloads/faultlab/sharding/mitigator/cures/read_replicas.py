@@ -39,5 +39,5 @@ def read_replicas(spot: HotSpot, picture: Picture, settings: Mitigation) -> Iter
             {spot.node: part - here, **dict.fromkeys(new, part)},
             TO_FOLLOW_CLOSELY + readers / 10,
             f"{words.part(here / picture.seen[spot.node])} of it is reads of {words.shard(shard)}, so"
-            f" {readers} of its followers {'answers' if readers == 1 else 'answer'} these as well",
+            f" {readers} of its followers {'answers' if readers == 1 else 'answer'} them as well",
         )

@@ -34,8 +34,8 @@ def split(spot: HotSpot, picture: Picture, _settings: Mitigation) -> Iterator[Pr
             SplitShard(shard.shard, at, _members(picture, cool[0], len(shard_map.shards[shard.shard].nodes))),
             {spot.node: -half, cool[0]: half},
             TO_KEEP_A_GROUP + shard.keys / 2 / KEYS_LIKE_A_LEADER,
-            f"{words.part(2 * half / picture.seen[spot.node])} of it is {words.shard(shard.shard)}, so what"
-            f" lies from {where} on, half of that, becomes a shard that {cool[0]} leads",
+            f"{words.part(2 * half / picture.seen[spot.node])} of it is {words.shard(shard.shard)}, so the"
+            f" half from {where} on becomes a shard that {cool[0]} leads",
         )
 
 

@@ -45,5 +45,5 @@ def sub_shard(spot: HotSpot, picture: Picture, settings: Mitigation) -> Iterator
         shift,
         TO_ADD_UP,
         f"{words.part(hot.writes / picture.seen[spot.node])} of it is writes to the counter"
-        f" {words.key(hot.key)}, so this is counted in {parts} places and added up when it is read",
+        f" {words.key(hot.key)}, so it is counted in {parts} places and added up when it is read",
     )
