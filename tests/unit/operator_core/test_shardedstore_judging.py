@@ -197,7 +197,7 @@ def test_balance_is_that_of_the_loads_last_seconds() -> None:
 def test_the_final_read_makes_no_hot_spots() -> None:
     found = (23.0, "HotSpotFound", "finds a hot range, shard 1: the busiest node has 4.0 times the mean")
     account = SYSTEM.account(loaded(COOL + COOL + LAST, found))
-    assert account.story == ()
+    assert account.timed == ()
     assert max(value or 0 for row in account.heat_maps[0].rows for value in row.values) == 330
     assert account.heat_maps[0].marks == ()
 
@@ -251,5 +251,7 @@ def test_a_run_tells_how_the_load_lay_before_and_after_and_what_was_done() -> No
     assert nodes.rows[-1] == ("max/mean", "3.00", "1.10", "", "")
     assert shards.rows[0] == ("shard 1", "900", "330")
     assert len(account.heat_maps) == 1
-    assert account.story == ("9.2 s: Shard 1 is split, as one half of its keys takes as much as the other.",)
+    assert account.headline == (
+        "At 9.2 s: Shard 1 is split, as one half of its keys takes as much as the other.",
+    )
     assert SYSTEM.account(loaded([])) == ((), (), (), ())

@@ -51,5 +51,6 @@ SYSTEM: Final = System(
         "refused": MembersMeasure("Was there capacity for the load in the end?", refused),
     },
     weak_reads=weak_reads,
+    leader_title="directory leader",
 )
 """ShardedStore: any node takes any request, and sends it to the leader of the key's shard."""

@@ -3,26 +3,21 @@
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from faultlab.contract.run import RunEvent, TableRecord
+from faultlab.contract.run import TableRecord
 from faultlab_operator.systems.contract import Account, SystemRun
 from faultlab_operator.systems.sharding.heat import (
-    NS_PER_S,
     WINDOW_S,
     Spread,
     first_cure_ns,
     heat_map,
-    in_words,
     pictures,
     spread,
     under_load,
 )
+from faultlab_operator.systems.sharding.story import story
 
 SHOWN_SHARDS: Final = 12
 """Those with most load before or after; all others are alike."""
-TOLD: Final = 12
-"""Sentences; what is left out is counted."""
-DECISIONS: Final = ("CureApplied", "CureRefused", "CureEnded", "MoveCancelled")
-"""Each says what was hot, and why this was done."""
 
 
 def account(run: SystemRun) -> Account:
@@ -30,13 +25,13 @@ def account(run: SystemRun) -> Account:
 
     Before: when something was first done about a hot spot, else the seconds in which the load began.
     """
+    told = story(run)
     run = under_load(run)
     seen, drawn = pictures(run), heat_map(run.events)
     cured_ns = first_cure_ns(run.events)
     begin = spread(seen, cured_ns, seconds=1) if cured_ns is not None else None
     before, after = begin or spread(seen[:WINDOW_S]), spread(seen)
-    return Account(
-        story=tuple(_story(run)),
+    return told._replace(
         heat_maps=() if drawn is None else (drawn,),
         tables=() if before is None or after is None else tuple(_tables(before, after)),
     )
@@ -70,20 +65,3 @@ def _by_number(name: str) -> tuple[int, str]:
 def _change(before: Mapping[str, float], after: Mapping[str, float], name: str) -> tuple[str, str]:
     first, last = (f"{each[name]:,.0f}" if name in each else "-" for each in (before, after))
     return first, last
-
-
-def _story(run: SystemRun) -> Iterator[str]:
-    told = [event for event in run.events if event.type in DECISIONS]
-    told = told or [event for event in run.events if event.type == "HotSpotFound"]
-    for event in told[:TOLD]:
-        yield f"{_at(event)}{in_words(event).rstrip('.')}."
-    if len(told) > TOLD:
-        yield f"{len(told) - TOLD} more decisions are in the run's events."
-    moved = sum(1 for event in run.events if event.type == "MoveDone")
-    if moved:
-        times = "once" if moved == 1 else f"{moved} times"
-        yield f"Keys went from one group of nodes to another {times}."
-
-
-def _at(event: RunEvent) -> str:
-    return "" if event.time_ns is None else f"{event.time_ns / NS_PER_S:.1f} s: "
