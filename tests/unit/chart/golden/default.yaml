@@ -5084,7 +5084,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: What is wanted of a sharded store.
+            description: The desired state of a sharded store.
             properties:
               nodes:
                 default: 4
@@ -5097,7 +5097,7 @@ spec:
                 format: int64
               shards:
                 default: 16
-                description: With how many the store begins; splits and merges change it later.
+                description: The initial number of shards; splits and merges change it later.
                 maximum: 64
                 minimum: 1
                 type: integer
@@ -5110,15 +5110,15 @@ spec:
                 type: integer
                 format: int64
               partitioning:
-                description: 'How keys are divided among shards. It cannot be changed: what is stored
-                  lies where it says.'
+                description: 'How keys are divided among shards. It cannot be changed: it decides where
+                  keys are stored.'
                 properties:
                   type:
                     default: hash
                     description: 'range: a shard has neighbouring keys, so that few shards answer a range.
                       hash: every shard has as many of the 16,384 slots. consistentHash: slots lie on
-                      a ring with virtualNodes points of each shard. directory: a table says for each
-                      slot whose it is.'
+                      a ring with virtualNodes points of each shard. directory: a table assigns each slot
+                      to a shard.'
                     enum:
                     - range
                     - hash
@@ -5127,7 +5127,7 @@ spec:
                     type: string
                   splitPoints:
                     default: []
-                    description: 'Of range: the keys at which the second shard and those after it begin,
+                    description: 'For range: the keys at which the second shard and those after it begin,
                       in order. What is missing is guessed from the alphabet.'
                     items:
                       maxLength: 256
@@ -5138,8 +5138,8 @@ spec:
                   virtualNodes:
                     maximum: 256
                     type: integer
-                    description: 'Of consistentHash: points on the ring for each shard; 64 when left out.
-                      More of them make shards more alike.'
+                    description: 'For consistentHash: points on the ring for each shard; 64 when left
+                      out. More of them make shards more alike.'
                     format: int64
                   hashFunction:
                     enum:
@@ -5147,7 +5147,7 @@ spec:
                     - crc32
                     - blake2b
                     type: string
-                    description: 'Of all but range: from a key to its slot; crc16, as in Redis Cluster,
+                    description: 'Except for range: maps a key to its slot; crc16, as in Redis Cluster,
                       when left out.'
                 type: object
                 x-kubernetes-validations:
@@ -5177,14 +5177,14 @@ spec:
                   type: hash
                   splitPoints: []
               capacity:
-                description: How much nodes serve, so that hot spots show on any machine; what is more
-                  is refused with -BUSY.
+                description: How much nodes serve, so that hot spots show on any machine; the excess is
+                  refused with -BUSY.
                 properties:
                   operationsPerSecond:
                     maximum: 1000000
                     minimum: 1
                     type: integer
-                    description: Of each node; as many as it can when left out.
+                    description: Per node; unlimited when left out.
                     format: int64
                   slowNodes:
                     additionalProperties:
@@ -5193,8 +5193,8 @@ spec:
                       type: integer
                       format: int64
                     default: {}
-                    description: 'By node: what those serve that can do less than the others, as in {demo-2:
-                      100}.'
+                    description: 'Operations per second of nodes that are slower than the others, as in
+                      {demo-2: 100}.'
                     maxProperties: 8
                     type: object
                 type: object
@@ -5245,13 +5245,13 @@ spec:
                     type: array
                   hotAt:
                     default: 1.25
-                    description: A node is hot with so many times the mean load of all.
+                    description: A node is hot from this multiple of the mean load on.
                     maximum: 100
                     minimum: 1.05
                     type: number
                   coolAt:
                     default: 1.1
-                    description: With less than this it is cured.
+                    description: Below this it is no longer hot.
                     maximum: 100
                     minimum: 1
                     type: number
@@ -5264,7 +5264,7 @@ spec:
                     format: int64
                   staleReads:
                     default: 500ms
-                    description: How old an answer may be that cache gives.
+                    description: The maximum age of a cached answer.
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
@@ -5272,7 +5272,7 @@ spec:
                       rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
                   linearizableKeys:
                     default: []
-                    description: Beginnings of keys that cache never touches.
+                    description: Prefixes of keys that are never cached.
                     items:
                       maxLength: 256
                       minLength: 1
@@ -5281,8 +5281,8 @@ spec:
                     type: array
                   subShardableKeys:
                     default: []
-                    description: Beginnings of keys of counters whose INCR may answer with less than the
-                      whole; subShard touches no others.
+                    description: Key prefixes of counters whose INCR may return a partial count; subShard
+                      touches no others.
                     items:
                       maxLength: 256
                       minLength: 1
@@ -5310,8 +5310,7 @@ spec:
               readReplicas:
                 default: 0
                 description: How many followers of every shard answer reads, whether it is hot or not.
-                  They ask the leader first how far they must be, so their answers are as good as its
-                  own.
+                  They first get a read index from the leader, so their answers are linearizable.
                 maximum: 6
                 minimum: 0
                 type: integer
@@ -5401,8 +5400,8 @@ spec:
                     type: string
                     description: 'Switches one guard of moving shards off. finishBeforeClose: the new
                       nodes take keys over while the old ones still serve them. serveAnything: nodes do
-                      not ask whether a key is theirs. reopenUnasked: who hears nothing from the new nodes
-                      serves the keys again. partsWithoutNumbers: keys are copied however late they come.'
+                      not ask whether a key is theirs. reopenUnasked: a source that gets no answer serves
+                      the keys again. partsWithoutNumbers: keys are copied however late they come.'
                 type: object
             type: object
             x-kubernetes-validations:
@@ -5456,8 +5455,8 @@ spec:
                 limits:
                   memory: 256Mi
           status:
-            description: What the operator sees of the store. Who leads the directory tells all but how
-              each node is.
+            description: What the operator sees of the store. Most of it is reported by the directory's
+              leader.
             properties:
               observedGeneration:
                 minimum: 0
@@ -5511,7 +5510,7 @@ spec:
               replicas:
                 minimum: 0
                 type: integer
-                description: Node pods that are to exist.
+                description: The desired number of node pods.
                 format: int64
               selector:
                 maxLength: 512
@@ -5545,7 +5544,7 @@ spec:
               maxToMean:
                 minimum: 0
                 type: number
-                description: The load of the busiest node in means of all.
+                description: The busiest node's load divided by the mean.
               shardCount:
                 minimum: 0
                 type: integer
@@ -5586,14 +5585,14 @@ spec:
                     refusedPerSecond:
                       minimum: 0
                       type: number
-                      description: For want of capacity.
+                      description: For lack of capacity.
                     capacity:
                       minimum: 0
                       type: number
-                      description: Operations a second; as many as it can where none is said.
+                      description: Operations per second; unlimited if absent.
                     leaving:
                       type: boolean
-                      description: It gives away all that it has.
+                      description: It is being drained.
                   required:
                   - name
                   - reachable
@@ -5678,7 +5677,7 @@ spec:
               hotKeys:
                 default: []
                 items:
-                  description: One of the keys that take most.
+                  description: One of the most requested keys.
                   properties:
                     key:
                       maxLength: 128
@@ -5761,7 +5760,7 @@ spec:
     - name: Max/Mean
       type: number
       jsonPath: .status.maxToMean
-      description: The load of the busiest node in means of all.
+      description: The busiest node's load divided by the mean.
     - name: Mitigator
       type: string
       jsonPath: .spec.mitigator.mode
