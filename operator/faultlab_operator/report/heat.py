@@ -85,7 +85,11 @@ def heat_map(heat: HeatMap, frame: Frame, top: float) -> str:
                 element("text", row.name, class_="tick", x=frame.left - 8, y=y + 12, text_anchor="end")
             )
             levels = nodes[row.name] if group == NODES else [_level(value, top) for value in row.values]
-            body += _cells(heat, levels, frame, y, _cool if nodes and group != NODES else _warm)
+            if nodes and group != NODES:
+                # On a group, because the stylesheet overrides a path's own fill attribute.
+                body += [f'<g fill="{DEMAND_COLOUR}">', *_cells(heat, levels, frame, y, _cool), "</g>"]
+            else:
+                body += _cells(heat, levels, frame, y, _warm)
             y += ROW_HEIGHT
     shown = [mark for mark in heat.marks if frame.start_s <= mark.time_ns / NS_PER_S <= frame.end_s]
     body += _marks(shown, places, frame)

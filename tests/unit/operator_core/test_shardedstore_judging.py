@@ -254,4 +254,8 @@ def test_a_run_tells_how_the_load_lay_before_and_after_and_what_was_done() -> No
     assert account.headline == (
         "At 9.2 s: Shard 1 is split, as one half of its keys takes as much as the other.",
     )
-    assert SYSTEM.account(loaded([])) == ((), (), (), ())
+    idle = SYSTEM.account(loaded([]))
+    assert idle.parts == idle.heat_maps == idle.tables == idle.timed == idle.headline == ()
+    assert idle.story == (
+        "Each shard has its own leader; the directory leader keeps the map of shards and directs moves.",
+    )
