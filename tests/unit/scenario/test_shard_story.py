@@ -32,8 +32,7 @@ def test_each_shard_has_its_own_takeover_and_outage(tmp_path: Path) -> None:
     verdict = recounted(made, tmp_path)
     assert [said for said in verdict.story if "hard" in said][:3] == [
         "demo-3 led shards 1 and 2 when the fault began.",
-        "Shard 1: demo-1 took over from demo-3 at 1.5 s; "
-        "no write to it succeeded for 640 ms, until 1.6 s.",
+        "Shard 1: demo-1 took over from demo-3 at 1.5 s; no write to it succeeded for 640 ms, until 1.6 s.",
         "Shard 2: nobody took over from demo-3 during the fault; "
         "no write to it succeeded for 2.0 s, until 3.0 s.",
     ]
