@@ -33,7 +33,7 @@ from faultlab_operator.systems.locks.resource import Backend, LockComparison
 
 APP: Final = "locks"
 REDIS_IMAGE: Final = "redis:7.0-bookworm"
-ETCD_IMAGE: Final = "quay.io/coreos/etcd:v3.6.8"
+ETCD_IMAGE: Final = "quay.io/coreos/etcd:v3.6.17"
 SERVER_USER: Final = 1000
 """The images' own user is root, which the Pod Security level `restricted` forbids."""
 
