@@ -8,7 +8,7 @@ metadata:
 spec:
   title: A write arrives when its lock is somebody else's
   description: >
-    The holder of each lock looks at its lease, finds it good, and writes. From then on nothing of it gets through,
+    The holder of each lock checks its lease, finds it valid, and writes. From then on none of its packets get through,
     until long after the lease. No check by the client can help: the write has left it. What protects the data is the
     fencing token that etcd gives and Redis does not.
   systems:

@@ -1,4 +1,4 @@
-# Four locks side by side, each with a holder that stands still before it writes, for longer than its lease.
+# Four locks side by side, each with a holder that is paused before it writes, for longer than its lease.
 # What a long garbage collection does to a client that has just made sure that the lock is its own.
 #
 #   faultlab run lock-holder-pauses
@@ -7,10 +7,10 @@ kind: Scenario
 metadata:
   name: lock-holder-pauses
 spec:
-  title: A holder stands still for longer than its lease, and writes
+  title: A holder is paused for longer than its lease, and writes
   description: >
-    No lock can keep a paused client from writing late: it has looked at its lease, and then its time stood still.
-    So every late write arrives, and somebody else has the lock by then. Only who gets the write can refuse it, by a
+    No lock can keep a paused client from writing late: it checked its lease just before the pause.
+    So every late write arrives, and somebody else has the lock by then. Only the storage can refuse the write, using a
     fencing token: a number that grows with each holder. etcd and Raft give one. Redis and Redlock have only a random
     value, which gives no order.
   systems:

@@ -7,7 +7,7 @@ kind: Scenario
 metadata:
   name: lock-partition
 spec:
-  title: Clients with a minority of the servers cannot have the lock
+  title: Clients with a minority of the servers cannot get the lock
   description: >
     Redlock, etcd and Raft give a lock only with a majority of their servers, so that no two sides of a cut can have it.
     Whoever reaches fewer waits. With one Redis there is only one side that has it.

@@ -1,5 +1,5 @@
-# The servers of four locks are killed one after the other, so that whichever leads falls once. A holder works all the
-# time and extends its lease. Who keeps the lock, and does who loses it hear of that before another has it?
+# The servers of four locks are killed one after the other, so that each leader is killed once. A holder works all the
+# time and extends its lease. Who keeps the lock, and does a holder learn of its loss before another gets it?
 #
 #   faultlab run lock-service-failover
 apiVersion: faultlab.dev/v1alpha1
@@ -7,12 +7,12 @@ kind: Scenario
 metadata:
   name: lock-service-failover
 spec:
-  title: The servers behind the locks fall, one after the other
+  title: The servers behind the locks are killed, one after the other
   description: >
-    etcd and Raft choose another leader when theirs falls, Redlock does without one of five, and one Redis is all that
+    etcd and Raft choose another leader when theirs dies, Redlock does without one of five, and one Redis is all that
     there is. What was killed stays away for a lease: a Redis that comes back empty has forgotten nothing that counts.
     One client of each lock works all the time, and has to ask for more time again and again. Where nobody answers, it
-    leaves before its lease is over, and only then somebody else can have the lock.
+    leaves before its lease runs out, and only then can somebody else get the lock.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: LockComparison

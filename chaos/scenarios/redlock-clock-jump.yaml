@@ -11,7 +11,7 @@ spec:
   description: >
     Redlock holds a lock by the same key on three of five servers, and each server forgets it by its own clock. A client
     that cannot reach two of them has its lock on the other three. The clock of one jumps an hour ahead: that server
-    takes the lease for over, and with the two that never knew of it gives the lock to somebody else. etcd measures
+    considers the lease expired, and with the two that never knew of it gives the lock to somebody else. etcd measures
     leases on a clock that nobody can set.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
@@ -33,7 +33,7 @@ spec:
             with: {members: [locks-redlock-holder]}
             towards: {members: [locks-redlock-3, locks-redlock-4]}
           duration: 12s
-    # What it asked of all five is over by now. It stays where it is, with the lock on three.
+    # Keys that it set before the cut have expired by now. It is paused with the lock on three.
     - at: 6500ms
       fault:
         kind: ProcessFault

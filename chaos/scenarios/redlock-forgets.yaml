@@ -33,7 +33,7 @@ spec:
             with: {members: [locks-redlock-holder]}
             towards: {members: [locks-redlock-3, locks-redlock-4]}
           duration: 12s
-    # What it asked of all five is over by now. It stays where it is, with the lock on three.
+    # Keys that it set before the cut have expired by now. It is paused with the lock on three.
     - at: 6500ms
       fault:
         kind: ProcessFault

@@ -64,7 +64,7 @@ def test_two_inside_at_once_overlap_unless_the_lease_of_one_is_over() -> None:
     section.enter("redlock", "c")
     assert section.counts("redlock").overlaps == 1
     assert section.guard.numbers["lock_overlaps"][2] == {"redlock": 1}
-    assert section.events == ["Overlap"]
+    assert section.events == ["Overlap", "Evidence"]
 
 
 def test_an_extended_hold_lasts_and_one_that_comes_after_its_own_lease_meets_nobody() -> None:
@@ -103,10 +103,10 @@ def test_a_stale_write_is_refused_by_its_token_alone(tokens: tuple[str, str], fe
     assert section.ask("WRITE", "x", "next", "good") == [1, 1]
     counts = section.counts("x")
     assert (counts.stale_accepted, counts.stale_refused) == (1, 1 - fenced)
-    assert section.events == ["StaleWrite"]
+    assert section.events == ["StaleWrite", "Evidence"]
 
 
-def test_a_lock_is_not_to_be_had_while_nobody_gets_it_however_long_a_holder_works() -> None:
+def test_a_lock_is_unavailable_while_nobody_gets_it_even_if_it_is_held() -> None:
     section = Section()
 
     def available() -> float:
@@ -117,18 +117,31 @@ def test_a_lock_is_not_to_be_had_while_nobody_gets_it_however_long_a_holder_work
 
     section.ask("ENTER", "x", "long", "", str(section.until_ms(9.0)))
     section.now += 5
-    assert available() == 100
+    assert available() == 0
     section.ask("LEAVE", "x", "long")
+    for number in range(10):
+        section.enter("x", f"short-{number}")
+        section.now += 0.5
+        section.ask("LEAVE", "x", f"short-{number}")
+    assert available() == 50
+
+
+@pytest.mark.parametrize("leaves", ["a", "b", None])
+def test_an_overlap_ends_when_either_holder_leaves_or_its_lease_runs_out(leaves: str | None) -> None:
+    section = Section()
+    section.enter("x", "a")
     section.now += 0.5
-    section.enter("x", "crashed")
-    section.now += 2.5
-    assert available() == 68.8  # of 8 s
-    section.enter("x", "next")
-    section.now += 0.5
-    section.ask("LEAVE", "x", "crashed")
-    section.ask("LEAVE", "x", "next")
-    section.now += 1.5
-    assert available() == 60  # of 10 s
+    section.enter("x", "b")
+    section.guard.tick()
+    assert not section.guard.ready().events
+    if leaves:
+        section.ask("LEAVE", "x", leaves)
+    else:
+        section.now += 0.5
+    section.guard.tick()
+    section.ask("CLOCK")
+    assert section.events == ["Overlap", "Evidence", "OverlapEnded"]
+    assert list(section.guard.shows["x"]["holders"]) == ["a" if leaves == "b" else "b"]
 
 
 def test_what_is_no_command_harms_nobody() -> None:

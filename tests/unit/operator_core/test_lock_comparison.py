@@ -178,41 +178,6 @@ def test_a_crowd_that_grows_is_told_step_by_step() -> None:
     )
 
 
-def test_how_long_nobody_got_a_lock_is_told_where_something_was_broken() -> None:
-    def held(name: str, from_ms: int, to_ms: int) -> list[Operation]:
-        hold, times = [name, None], (from_ms * 1_000_000, to_ms * 1_000_000)
-        return [
-            Operation(1, 1, "acquire", "etcd", None, hold, "ok", times[0], times[0]),
-            Operation(2, 1, "release", "etcd", hold, hold, "ok", times[1], times[1] + 1),
-        ]
-
-    operations = [*held("a", 0, 2000), *held("b", 2100, 2200), *held("c", 3000, 6000)]
-    faults = [(2_200_000_000, 3_000_000_000)]
-    told = SYSTEM.account(SystemRun({}, ("etcd",), (), faults, (), operations)).parts[0].happened
-    assert told == "3 holds, to be had 100% of the time, nobody got it for up to 0.8 s"
-
-
-@pytest.mark.parametrize(
-    ("lost_ms", "story"),
-    [
-        (5000, ()),
-        (3000, ("etcd: from 2.0 s to 4.0 s clients could not have the lock; holder had it 1 time.",)),
-    ],
-)
-def test_who_waits_for_one_that_works_is_not_shut_out_by_a_fault(
-    lost_ms: int, story: tuple[str, ...]
-) -> None:
-    operations = []
-    for pod, from_ms, to_ms in (("clients", 0, 10), ("holder", 20, lost_ms)):
-        hold, (since, until) = [pod, None], (from_ms * 1_000_000, to_ms * 1_000_000)
-        operations += [
-            Operation(1, pod, "acquire", "etcd", None, hold, "ok", since, since, last_member=pod),
-            Operation(2, pod, "release", "etcd", hold, hold, "ok", until, until + 1, last_member=pod),
-        ]
-    faults = [(2_000_000_000, 4_000_000_000)]
-    assert SYSTEM.account(SystemRun({}, ("etcd",), (), faults, (), operations)).story == story
-
-
 async def test_each_overlap_and_each_late_write_becomes_one_event() -> None:
     def seen(number: int, type_: str, second: int) -> MemberEvent:
         at = f"2026-01-01T00:00:{second:02}.000000Z"

@@ -14,6 +14,15 @@ an `acquire` whose client woke up meanwhile only to see whether it had the lock,
 came of it. The last client of a process to end reads the `contents` of what the lock protects (`Contents`).
 To have `lost` a hold is the moment at which its client hears that it cannot rely on it any longer. A client
 is one process at the lock and others for all else: a late write is answered after its hold is over.
+
+The guard's events, with their `detail`:
+
+- `Overlap`, `LOCK SECOND FIRST`: a hold entered while another was inside with a valid lease.
+- `OverlapEnded`, the same detail: one of the two has left, or its lease has run out.
+- `StaleWrite`, `LOCK WRITER LATEST accepted|refused`: a write arrived after a later hold had entered.
+- `Evidence`, an `Evidence` as JSON: follows each `Overlap` and `StaleWrite`.
+
+Runs recorded by older releases have neither `OverlapEnded` nor `Evidence`.
 """
 
 from typing import Final, NamedTuple
@@ -31,7 +40,33 @@ ARRIVING: Final = 0.25
 LEAVING: Final = 0.1
 """The part of each step in which nobody asks any more, so that the next one begins with a quiet machine."""
 UNUSUAL_S: Final = 1.0
-"""A lock that everybody wants, and that nobody gets or gives back for longer than that, is not to be had."""
+"""A lock is unavailable while clients wait for it and nobody gets it for longer than this."""
+OVERLAP: Final = "Overlap"
+OVERLAP_ENDED: Final = "OverlapEnded"
+STALE_WRITE: Final = "StaleWrite"
+EVIDENCE: Final = "Evidence"
+HOLDERS: Final = "holders"
+"""In the guard's status, beside each lock's counts: the token of each hold inside with a valid lease."""
+
+
+def owner_of(hold: str) -> tuple[str, int]:
+    """The pod and the client's number in a hold's name, which is `POD/CLIENT-SEQUENCE`."""
+    pod, _, rest = hold.partition("/")
+    client = rest.partition("-")[0]
+    return pod, int(client) if client.isdecimal() else 0
+
+
+class Evidence(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """What only the guard knows about an overlap or a stale write."""
+
+    about: str
+    """The `detail` of that event."""
+    lease_left_ms: int | None = None
+    """Of the earlier holder; negative once the lease has run out, None if the guard does not know it."""
+    before: str | None = None
+    """The fenced register's value before a stale write."""
+    after: str | None = None
+    highest_token: int | None = None
 
 
 class LockersConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
@@ -106,7 +141,7 @@ class LockCounts(msgspec.Struct, frozen=True, rename="camel"):
     stale_refused: int = 0
     """Of these, how many the register that compares tokens refused."""
     available_percent: float | None = None
-    """In which part of the time since the first hold the lock could be had, see UNUSUAL_S."""
+    """The share of the time since the first hold in which the lock was available, see UNUSUAL_S."""
 
 
 class Kept(msgspec.Struct, frozen=True, rename="camel"):

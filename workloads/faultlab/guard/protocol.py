@@ -17,7 +17,18 @@ from typing import Final
 
 import msgspec
 
-from faultlab.contract.locks import UNUSUAL_S, Contents, Kept, LockCounts
+from faultlab.contract.locks import (
+    EVIDENCE,
+    HOLDERS,
+    OVERLAP,
+    OVERLAP_ENDED,
+    STALE_WRITE,
+    UNUSUAL_S,
+    Contents,
+    Evidence,
+    Kept,
+    LockCounts,
+)
 from faultlab.runtime.hosted.protocol import Answer, Message, Part, Place, Request
 
 MAX_LOCKS: Final = 64
@@ -47,17 +58,17 @@ class Register:
     """A value and who wrote it."""
 
     def __init__(self) -> None:
-        self._value: str | None = None
+        self.value: str | None = None
         self._writes = 0
         self._ledger: deque[str] = deque(maxlen=MAX_LEDGER)
 
     def write(self, hold: str, value: str) -> None:
-        self._value = value
+        self.value = value
         self._writes += 1
         self._ledger.append(hold)
 
     def kept(self) -> Kept:
-        return Kept(self._value, self._writes, tuple(self._ledger))
+        return Kept(self.value, self._writes, tuple(self._ledger))
 
 
 class Section:
@@ -67,6 +78,8 @@ class Section:
         self.holds: dict[str, Hold] = {}
         self.inside: dict[str, Hold] = {}
         """Those that have not left."""
+        self.overlaps: dict[str, list[str]] = {}
+        """Those still going on: for each hold that entered second, the holds that it met."""
         self.entered = 0
         self.highest_token = 0
         self.open = Register()
@@ -74,9 +87,9 @@ class Section:
         self.counts = LockCounts()
         self._first_ms: int | None = None
         self._turned_ms = 0
-        """When somebody entered last, or left in time."""
+        """When somebody last entered."""
         self._without_ms = 0
-        """For how long the lock was not to be had, until then."""
+        """How long the lock had been unavailable by then."""
 
     def given(self, now_ms: int) -> None:
         """Somebody has got the lock."""
@@ -85,22 +98,21 @@ class Section:
         self._without_ms += _unusual(now_ms - self._turned_ms)
         self._turned_ms = now_ms
 
-    def given_back(self, now_ms: int) -> None:
-        """In time, so its holder had it until now."""
-        self._turned_ms = now_ms
+    def holders(self, now_ms: int) -> dict[str, int | None]:
+        """The holds that are inside with a valid lease, and their tokens."""
+        return {name: hold.token for name, hold in self.inside.items() if hold.until_ms > now_ms}
 
     def seen(self, now_ms: int) -> LockCounts:
         """The counts as of now."""
         if self._first_ms is None or now_ms <= self._first_ms:
             return self.counts
-        held = any(hold.until_ms > now_ms for hold in self.inside.values())
-        without_ms = self._without_ms + (0 if held else _unusual(now_ms - self._turned_ms))
+        without_ms = self._without_ms + _unusual(now_ms - self._turned_ms)
         share = 1 - without_ms / (now_ms - self._first_ms)
         return msgspec.structs.replace(self.counts, available_percent=round(100 * share, 1))
 
 
 def _unusual(time_ms: int) -> int:
-    """As much of it as counts as time in which the lock was not to be had: all or nothing."""
+    """How much of a gap between two holds counts as unavailable: all of it or none."""
     return time_ms if time_ms > UNUSUAL_S * 1000 else 0
 
 
@@ -124,7 +136,13 @@ class Guard(Part[Nothing]):
 
     def tick(self) -> None:
         """Counts change with time as well: a lock that nobody gets is not heard of."""
-        self.shows = {lock: msgspec.to_builtins(counts) for lock, counts in self._counts().items()}
+        now_ms = self._now_ms
+        self.shows = {
+            lock: {**msgspec.to_builtins(section.seen(now_ms)), HOLDERS: section.holders(now_ms)}
+            for lock, section in self._sections.items()
+        }
+        for lock, section in self._sections.items():
+            self._end_overlaps(lock, section)
 
     @property
     def numbers(self) -> dict[str, tuple[str, str, dict[str, int]]]:
@@ -173,10 +191,25 @@ class Guard(Part[Nothing]):
             if name in section.inside:
                 section.inside[name].until_ms = int(rest[0])
             return "+OK"
-        left = section.inside.pop(name, None)
-        if left is not None and left.until_ms > self._now_ms:
-            section.given_back(self._now_ms)
+        section.inside.pop(name, None)
+        self._end_overlaps(lock, section)
         return "+OK"
+
+    def _end_overlaps(self, lock: str, section: Section) -> None:
+        if not section.overlaps:
+            return
+        holders = section.holders(self._now_ms)
+        for name, met in list(section.overlaps.items()):
+            if name not in holders or not any(other in holders for other in met):
+                del section.overlaps[name]
+                said = f"sees that {name} and {met[-1]} no longer both hold {lock}"
+                self.tell(OVERLAP_ENDED, said, detail=f"{lock} {name} {met[-1]}", weight="detail")
+
+    def _report(self, event: str, message: str, evidence: Evidence) -> None:
+        """The evidence is a separate event because programs split the first one's detail into fixed parts."""
+        self.tell(event, message, detail=evidence.about)
+        detail = msgspec.json.encode(evidence).decode()
+        self.tell(EVIDENCE, f"records the details of {evidence.about}", detail=detail, weight="checkpoint")
 
     @property
     def _now_ms(self) -> int:
@@ -198,12 +231,13 @@ class Guard(Part[Nothing]):
         section.counts = msgspec.structs.replace(counts, holds=counts.holds + 1)
         if inside:
             section.counts = msgspec.structs.replace(section.counts, overlaps=counts.overlaps + 1)
-            others = " and ".join(hold.name for hold in inside[:3])
-            self.tell(
-                "Overlap",
-                f"sees two holders of {lock} at once: {name} enters while {others} is inside, "
-                f"and may rely on it for another {(inside[-1].until_ms - now_ms) / 1000:.1f} s",
-                detail=f"{lock} {name} {inside[-1].name}",
+            section.overlaps[name] = [hold.name for hold in inside]
+            first, left_ms = inside[-1].name, inside[-1].until_ms - now_ms
+            self._report(
+                OVERLAP,
+                f"sees two holders of {lock} at once: {name} enters while {first} is inside "
+                f"with {left_ms / 1000:.1f} s of its lease left",
+                Evidence(f"{lock} {name} {first}", left_ms),
             )
         return "+OK"
 
@@ -212,15 +246,16 @@ class Guard(Part[Nothing]):
         hold = section.holds.get(name)
         stale = hold is None or hold.number < section.entered
         token = None if hold is None else hold.token
+        before = section.fenced.value
         section.open.write(name, value)
         taken = token is None or token >= section.highest_token
         if taken:
             section.fenced.write(name, value)
         if stale:
-            self._say_stale(lock, section, name, taken=taken)
+            self._say_stale(lock, section, name, before, taken=taken)
         return [1, int(taken)]
 
-    def _say_stale(self, lock: str, section: Section, name: str, *, taken: bool) -> None:
+    def _say_stale(self, lock: str, section: Section, name: str, before: str | None, *, taken: bool) -> None:
         counts = section.counts
         section.counts = msgspec.structs.replace(
             counts,
@@ -228,9 +263,21 @@ class Guard(Part[Nothing]):
             stale_refused=counts.stale_refused + (not taken),
         )
         later = next((each.name for each in reversed(section.holds.values()) if each.name != name), "another")
-        fenced = "the register that compares tokens takes it as well" if taken else "its token is refused"
-        self.tell(
-            "StaleWrite",
-            f"gets a write of {name} for {lock} after {later} has entered: {fenced}",
-            detail=f"{lock} {name} {later} {'accepted' if taken else 'refused'}",
+        hold, after = section.holds.get(name), section.fenced.value
+        was = "empty" if before is None else f'"{before}"'
+        outcome = (
+            f'accepted, the value changes from {was} to "{after}"'
+            if taken
+            else f"refused for its old token, the value stays {was}"
+        )
+        self._report(
+            STALE_WRITE,
+            f"gets a write from {name} for {lock} after {later} has entered: {outcome}",
+            Evidence(
+                f"{lock} {name} {later} {'accepted' if taken else 'refused'}",
+                None if hold is None else hold.until_ms - self._now_ms,
+                before,
+                after,
+                section.highest_token or None,
+            ),
         )

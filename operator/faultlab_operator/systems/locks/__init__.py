@@ -60,22 +60,24 @@ SYSTEM: Final = System(
             "No lock had two holders at once.", mutual_exclusion, "mutualExclusionViolated", held_in_turn
         ),
         "staleWritesRefused": MembersCheck(
-            "Where tokens are compared, nobody wrote whose time was over.",
+            "Where tokens are compared, no write was accepted after a later holder had entered.",
             stale_writes_refused,
             "staleWriteAccepted",
             late_writes_refused,
             idle="nobody wrote after a later holder had entered, so there was nothing to refuse",
         ),
         "contentsAgree": MembersCheck(
-            "What the locks protect holds in the end what its clients were told.",
+            "In the end, the protected data matches what the clients were told.",
             nothing_seen,
             again=contents_agree,
-            idle="no client read what was kept in the end",
+            idle="no client read the final data",
         ),
     },
     measures={
         "lossesHeardLate": MembersMeasure(
-            "Did who lost a lock hear of it before somebody else had it?", losses_heard_late, of_load=False
+            "Did every client that lost a lock learn of it before somebody else got the lock?",
+            losses_heard_late,
+            of_load=False,
         )
     },
 )

@@ -8,7 +8,7 @@ at once, and one had left the section before the other entered. Then the answers
 
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
@@ -17,6 +17,7 @@ from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
 from faultlab_operator.systems.contract import Finding, Judge
 from faultlab_operator.systems.locks.contents import lower_token
+from faultlab_operator.systems.locks.holds import Hold, first_overlap, holds_of
 
 OF_LOCKS: Final = ("acquire", "release")
 AT_THE_GUARD: Final = ("enter", "guarded")
@@ -37,7 +38,7 @@ def stale_writes_refused(events: Sequence[RunEvent]) -> tuple[int, Finding | Non
     return _none(
         [event for event in events if event.type == "StaleWrite"],
         lambda event: str(event.detail).endswith("accepted"),
-        "was written under by a holder whose time was over, and nobody could tell",
+        "let an earlier holder write after a later one had entered",
     )
 
 
@@ -54,12 +55,38 @@ def _none(
 
 def held_in_turn(history: Sequence[Event], judge: Judge) -> CheckRecord:
     """Whether the holds of one lock have an order, and their tokens with them."""
-    found = judge([event for event in history if event.f in OF_LOCKS], "fenced-mutex")
+    events = [event for event in history if event.f in OF_LOCKS]
+    found = judge(events, "fenced-mutex")
+    if found.result == "fail":
+        found = _two_holders(events, judge) or found
     if found.result == "unknown":
         return msgspec.structs.replace(found, operations=0)
     holds = sum(1 for event in history if event.f == "acquire" and event.type == "ok")
     said = f"all {holds} holds came one after the other" if found.result == "pass" else found.message
     return msgspec.structs.replace(found, operations=holds, message=said)
+
+
+def _two_holders(events: Sequence[Event], judge: Judge) -> CheckRecord | None:
+    """The failure reduced to the first two holds that clash, if the checker rejects these two alone."""
+    operations = pair_events(events)
+    pair = first_overlap(holds_of(operations))
+    if pair is None:
+        return None
+    values = [[hold.name, hold.token] for hold in pair]
+    own = [op for op in operations if op.result in values or op.value in values]
+    numbers = sorted(number for op in own for number in (op.index, op.completion) if number is not None)
+    found = judge([events[number - 1] for number in numbers], "fenced-mutex")
+    if found.result != "fail":
+        return None
+    return msgspec.structs.replace(
+        found,
+        message=f"{pair[1].name} got the lock while {pair[0].name} still held it",
+        evidence={**found.evidence, "holders": [_as_evidence(hold) for hold in pair]},
+    )
+
+
+def _as_evidence(hold: Hold) -> dict[str, Any]:
+    return {"hold": hold.name, "startNs": hold.from_ns, "endNs": hold.until_ns, "expired": hold.expired}
 
 
 def late_writes_refused(history: Sequence[Event], _judge: Judge) -> CheckRecord:
@@ -84,10 +111,10 @@ def late_writes_refused(history: Sequence[Event], _judge: Judge) -> CheckRecord:
         return CheckRecord(name, "fail", len(late), 0.0, f"{who} wrote after a later holder had entered")
     if unclear or under_way:
         said = f"{(unclear or under_way)[0].value} wrote as a later holder entered"
-        refused = f"{said}, and was refused by its token"
+        refused = f"{said}, and was refused for its old token"
         return CheckRecord(name, "unknown", len(late) + len(unclear) + len(under_way), 0.0, refused)
     times = "1 late write was" if len(late) == 1 else f"{len(late)} late writes were"
-    return CheckRecord(name, "pass", len(late), 0.0, f"{times} refused, by their tokens")
+    return CheckRecord(name, "pass", len(late), 0.0, f"{times} refused for an old token")
 
 
 class Writes:

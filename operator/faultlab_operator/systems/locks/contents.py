@@ -31,14 +31,16 @@ def contents_agree(history: Sequence[Event], _judge: Judge) -> CheckRecord:
         return CheckRecord(NAME, "unknown", 0, 0.0, f"the history is not well formed: {error}")
     read = _last_read(history)
     if read is None:
-        return CheckRecord(NAME, "pass", 0, 0.0, "nobody read what was kept")
+        return CheckRecord(NAME, "pass", 0, 0.0, "nobody read the final data")
     began_ns, contents = read
     for place, (which, kept) in enumerate((("open", contents.open), ("fenced", contents.fenced)), start=1):
         wrong = _difference(kept, writes, place, began_ns)
         if wrong:
             return CheckRecord(NAME, "fail", len(writes), 0.0, f"the {which} register {wrong}")
     count = f"{contents.open.writes} and {contents.fenced.writes} writes"
-    return CheckRecord(NAME, "pass", len(writes), 0.0, f"{count} are kept as their clients were told")
+    return CheckRecord(
+        NAME, "pass", len(writes), 0.0, f"{count} are stored, matching what their clients were told"
+    )
 
 
 def lower_token(history: Sequence[Event]) -> str | None:
@@ -88,5 +90,5 @@ def _difference(kept: Kept, writes: dict[str, Operation], place: int, read_ns: i
     for hold, write in writes.items():
         taken = write.outcome == "ok" and write.result[place]
         if taken and hold not in there and write.start >= since_ns and (write.end or read_ns) < read_ns:
-            return f"has no write of {hold}, and told it that it was taken"
+            return f"has no write of {hold}, although it was acknowledged"
     return None

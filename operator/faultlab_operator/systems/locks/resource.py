@@ -74,10 +74,10 @@ class Backend(Model):
 
 
 class Holder(Model):
-    """The client that is to suffer, in a pod of its own for each backend."""
+    """The client that faults aim at, in a pod of its own for each backend."""
 
     after: Duration = Field(
-        default=Duration("0s"), description="It takes the lock for the first time so long after it began."
+        default=Duration("0s"), description="How long after its start it first takes the lock."
     )
     work_per_hold: Duration = Field(default=Duration("50ms"), description="How long it stays inside.")
     rest: Duration = Field(default=Duration("200ms"), description="Between two holds.")
@@ -120,7 +120,7 @@ class LockComparisonSpec(Model):
     clients: int = Field(default=5, ge=1, le=200, description="Of each backend, beside the holder.")
     steps: Steps | None = Field(
         default=None,
-        description="More and more clients, in place of `clients`; a run then tells how each lock went round "
+        description="More and more clients, in place of `clients`; a run reports how each lock performed "
         "at each step.",
     )
     work_per_hold: Duration = Field(default=Duration("50ms"), description="How long a client stays inside.")
@@ -181,8 +181,8 @@ class BackendStatus(Model):
         default=None,
         ge=0,
         le=100,
-        description="In which part of the time since the first hold the lock could be had: not while for "
-        "longer than a second nobody got it or gave it back.",
+        description="The share of the time since the first hold in which the lock was available. It is "
+        "unavailable whenever nobody gets it for more than a second, even if somebody holds it.",
     )
 
 
@@ -206,7 +206,7 @@ class LockComparisonStatus(Status):
     acquire_p50: ByBackend | None = Field(default=None, description="In ms, by backend.")
     acquire_p99: ByBackend | None = Field(default=None, description="In ms, by backend.")
     available: ByBackend | None = Field(
-        default=None, description="In how many percent of the time the lock could be had, by backend."
+        default=None, description="The percentage of the time in which the lock was available, by backend."
     )
 
 
@@ -220,7 +220,9 @@ class LockComparison(Resource):
         Column("Ready", '.status.conditions[?(@.type=="Ready")].status'),
         Column("Members", ".status.readyMembers"),
         Column("Overlaps", ".status.overlaps", description="Times that two held the lock at once."),
-        Column("StaleWrites", ".status.staleWrites", description="Writes that came too late and were taken."),
+        Column(
+            "StaleWrites", ".status.staleWrites", description="Writes that arrived late and were accepted."
+        ),
         Column("StaleRefused", ".status.staleRefused", wide=True, description="Of these, by their tokens."),
         Column("Holds", ".status.holds", wide=True),
         Column("P50(ms)", ".status.acquireP50", wide=True, description="To acquire the lock."),

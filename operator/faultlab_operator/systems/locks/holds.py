@@ -1,0 +1,127 @@
+"""Who held a lock when, and who waited for it, from the clients' history. Pure.
+
+Times are nanoseconds on the history's clock as the clients recorded them, without the clocks' uncertainty.
+"""
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict, deque
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from faultlab.contract.locks import UNUSUAL_S
+from faultlab.history.operations import Operation
+
+UNUSUAL_NS: Final = round(UNUSUAL_S * 1e9)
+
+
+class Hold(NamedTuple):
+    """One client had the lock."""
+
+    name: str
+    pod: str
+    token: int | None
+    from_ns: int
+    until_ns: int | None
+    """When it released the lock or its lease ran out; None if the history ends first."""
+    expired: bool
+    """The lease ran out before the client released the lock."""
+
+
+class Wait(NamedTuple):
+    """From a client's first request, through all its retries, until it got the lock or stopped asking."""
+
+    pod: str
+    from_ns: int
+    until_ns: int
+    granted: bool
+
+    @property
+    def length_ns(self) -> int:
+        return self.until_ns - self.from_ns
+
+
+def holds_of(operations: Sequence[Operation]) -> dict[str, Hold]:
+    """The holds of one lock by name, in the order in which they began."""
+    releases = {op.value[0]: op for op in operations if op.f == "release"}
+    acquired = [op for op in operations if op.f == "acquire" and op.outcome == "ok"]
+    holds = {}
+    for op in sorted(acquired, key=_ended):
+        name, token = op.result
+        release = releases.get(name)
+        until_ns = None if release is None else _began(release)
+        # Clients record an expired lease as a release that takes no time.
+        expired = release is not None and release.completed == until_ns
+        holds[name] = Hold(name, op.last_member or "", token, _ended(op), until_ns, expired)
+    return holds
+
+
+def first_overlap(holds: Mapping[str, Hold]) -> tuple[Hold, Hold] | None:
+    """The first two holds that had the lock at once, by their recorded ends."""
+    ended = [hold for hold in holds.values() if hold.until_ns is not None and hold.until_ns > hold.from_ns]
+    return next((pair for pair in pairwise(ended) if pair[1].from_ns < (pair[0].until_ns or 0)), None)
+
+
+def waits_of(operations: Sequence[Operation], holds: Mapping[str, Hold]) -> list[Wait]:
+    """All waits for one lock since its first hold; before that its servers were still starting."""
+    attempts: list[list[Operation]] = []
+    latest: dict[int | str, list[Operation]] = {}
+    # After an unknown outcome a client retries as a new process, so only its pod identifies it.
+    unsure: defaultdict[str | None, deque[list[Operation]]] = defaultdict(deque)
+    acquires = [op for op in operations if op.f == "acquire"]
+    unknown = deque(sorted((op for op in acquires if op.outcome == "info"), key=_ended))
+    for op in acquires:
+        while unknown and unknown[0].process in latest and _ended(unknown[0]) < _began(op):
+            given_up = unknown.popleft()
+            unsure[given_up.last_member].append(latest[given_up.process])
+        own = latest.get(op.process)
+        if own is None and unsure[op.last_member]:
+            own = unsure[op.last_member].popleft()
+        if own is None or not _is_retry(op, own[-1]):
+            attempts.append(own := [])
+        own.append(op)
+        latest[op.process] = own
+    since_ns = min((hold.from_ns for hold in holds.values()), default=None)
+    waits = [
+        Wait(own[0].last_member or "", _began(own[0]), _ended(own[-1]), own[-1].outcome == "ok")
+        for own in attempts
+    ]
+    if since_ns is None:
+        return waits
+    return [wait._replace(from_ns=max(wait.from_ns, since_ns)) for wait in waits if wait.until_ns >= since_ns]
+
+
+def availability(holds: Mapping[str, Hold], waits: Sequence[Wait]) -> float:
+    """The share of the time, from the first hold to the end of the last wait, outside of stalls.
+
+    In a stall somebody waits and nobody gets the lock for longer than UNUSUAL_S, whether or not it is held.
+    """
+    grants = [hold.from_ns for hold in holds.values()]
+    if not grants:
+        return 0.0
+    wanted: list[tuple[int, int]] = []
+    for from_ns, until_ns in sorted((wait.from_ns, wait.until_ns) for wait in waits):
+        if wanted and from_ns <= wanted[-1][1]:
+            wanted[-1] = wanted[-1][0], max(wanted[-1][1], until_ns)
+        else:
+            wanted.append((from_ns, until_ns))
+    stalled_ns = 0
+    for from_ns, until_ns in wanted:
+        within = grants[bisect_right(grants, from_ns) : bisect_left(grants, until_ns)]
+        gaps = (later - earlier for earlier, later in pairwise([from_ns, *within, until_ns]))
+        stalled_ns += sum(gap for gap in gaps if gap > UNUSUAL_NS)
+    return 1 - stalled_ns / max(1, wanted[-1][1] - grants[0])
+
+
+def _is_retry(op: Operation, previous: Operation) -> bool:
+    """The value is the size of the crowd, where there are steps: a new step begins a new wait."""
+    soon = _began(op) - _ended(previous) <= UNUSUAL_NS
+    return previous.outcome != "ok" and op.value == previous.value and soon
+
+
+def _began(op: Operation) -> int:
+    return op.start + op.widened[0]
+
+
+def _ended(op: Operation) -> int:
+    return _began(op) if op.completed is None else op.completed

@@ -1,0 +1,150 @@
+"""Sentences about what went wrong with one lock: two holders, late writes and long waits. Pure."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from enum import IntEnum
+from typing import Final, NamedTuple
+
+import msgspec
+
+from faultlab.contract.locks import EVIDENCE, OVERLAP, STALE_WRITE, Evidence
+from faultlab.contract.run import RunEvent
+from faultlab_operator.systems.locks.holds import UNUSUAL_NS, Hold, Wait
+
+MAX_PER_KIND: Final = 2
+"""Sentences of each kind about one lock; the table has the totals."""
+
+
+class Kind(IntEnum):
+    """The most important first."""
+
+    TWO_HOLDERS = 0
+    WRITE_ACCEPTED = 1
+    WRITE_REFUSED = 2
+    LONG_WAIT = 3
+
+
+class Incident(NamedTuple):
+    """One thing that went wrong."""
+
+    time_ns: int
+    kind: Kind
+    text: str
+
+
+def evidence_of(events: Sequence[RunEvent]) -> dict[str, Evidence]:
+    """The guard's evidence, by the detail of the event that it belongs to."""
+    found = (msgspec.json.decode(e.detail or "", type=Evidence) for e in events if e.type == EVIDENCE)
+    return {each.about: each for each in found}
+
+
+def overlaps(
+    holds: Mapping[str, Hold], events: Sequence[RunEvent], evidence: Mapping[str, Evidence]
+) -> Iterator[Incident]:
+    """One sentence for each hold during which others got the lock, however many did."""
+    by_first: dict[str, list[RunEvent]] = {}
+    for event in events:
+        if event.type == OVERLAP:
+            _, entered, inside = str(event.detail).split(" ")
+            if entered in holds and inside in holds:
+                by_first.setdefault(inside, []).append(event)
+    for event, *more in list(by_first.values())[:MAX_PER_KIND]:
+        lock, entered, inside = str(event.detail).split(" ")
+        # A delayed client may reach the guard after one that got the lock later.
+        first, second = sorted((holds[inside], holds[entered]), key=lambda hold: hold.from_ns)
+        ends_ns = _lease_end(first, event, evidence.get(str(event.detail)) if first.name == inside else None)
+        valid = "was still valid" if ends_ns is None else f"was valid until {seconds(ends_ns)}"
+        again = f" That happened {counted(len(more), 'more time')} during this hold." if more else ""
+        yield Incident(
+            second.from_ns,
+            Kind.TWO_HOLDERS,
+            f"{lock}: at {seconds(second.from_ns)} {second.pod} got the lock although {first.pod} had held "
+            f"it since {seconds(first.from_ns)} and its lease {valid}.{again}",
+        )
+
+
+def late_writes(
+    holds: Mapping[str, Hold], events: Sequence[RunEvent], evidence: Mapping[str, Evidence]
+) -> Iterator[Incident]:
+    """Writes that arrived after a later holder had entered, and what they did to the value."""
+    for event in [event for event in events if event.type == STALE_WRITE][:MAX_PER_KIND]:
+        lock, name, latest, outcome = str(event.detail).split(" ")
+        if name not in holds or latest not in holds or event.time_ns is None:
+            continue
+        own, known, accepted = holds[name], evidence.get(str(event.detail)), outcome == "accepted"
+        successor = next((hold for hold in holds.values() if hold.from_ns > own.from_ns), holds[latest])
+        yield Incident(
+            event.time_ns,
+            Kind.WRITE_ACCEPTED if accepted else Kind.WRITE_REFUSED,
+            f"{lock}: at {seconds(event.time_ns)} a late write from {own.pod} was "
+            f"{_effect(own, known, accepted=accepted)}. The writer got the lock at {seconds(own.from_ns)}; "
+            f"{_handover(own, successor, _lease_end(own, event, known))}.",
+        )
+
+
+def long_waits(
+    lock: str, holds: Mapping[str, Hold], waits: Sequence[Wait], faults: Sequence[tuple[int, int]]
+) -> Iterator[Incident]:
+    """The longest wait during each fault, if it was unusual, and who had the lock meanwhile."""
+    unusual = sorted((w for w in waits if w.length_ns > UNUSUAL_NS), key=lambda wait: -wait.length_ns)
+    longest = {
+        next((wait for wait in unusual if wait.from_ns < end_ns and wait.until_ns > start_ns), None)
+        for start_ns, end_ns in faults
+    }
+    for wait in [wait for wait in unusual if wait in longest][:MAX_PER_KIND]:
+        outcome = "got the lock" if wait.granted else "was still without the lock"
+        yield Incident(
+            wait.until_ns,
+            Kind.LONG_WAIT,
+            f"{lock}: at {seconds(wait.until_ns)} a client of {wait.pod} {outcome} after waiting "
+            f"{seconds(wait.length_ns)}; meanwhile {_meanwhile(wait, holds)}.",
+        )
+
+
+def _meanwhile(wait: Wait, holds: Mapping[str, Hold]) -> str:
+    earlier = [hold for hold in holds.values() if hold.from_ns < wait.until_ns]
+    grants = Counter(hold.pod for hold in earlier if hold.from_ns > wait.from_ns)
+    said = [f"{pod} got it {counted(count, 'time')}" for pod, count in grants.most_common()]
+    said += [
+        f"{hold.pod} held it from {seconds(hold.from_ns)} to {seconds(hold.until_ns)}"
+        for hold in earlier
+        if hold.until_ns is not None and hold.until_ns - max(hold.from_ns, wait.from_ns) > UNUSUAL_NS
+    ][:1]
+    return " and ".join(said) or "nobody else got it"
+
+
+def _lease_end(hold: Hold, event: RunEvent, evidence: Evidence | None) -> int | None:
+    """Without the guard's evidence the end is known only if the lease ran out before the release."""
+    if evidence is not None and evidence.lease_left_ms is not None and event.time_ns is not None:
+        return event.time_ns + evidence.lease_left_ms * 1_000_000
+    return hold.until_ns if hold.expired else None
+
+
+def _handover(own: Hold, successor: Hold, ends_ns: int | None) -> str:
+    """Whether the lock kept its promise to the writer, or was given away under a valid lease."""
+    got = f"{successor.pod} got it at {seconds(successor.from_ns)}"
+    until_ns = ends_ns if own.until_ns is None else own.until_ns
+    if until_ns is None:
+        return got
+    if successor.from_ns < until_ns:
+        until = "" if ends_ns is None else f" (until {seconds(ends_ns)})"
+        return f"{got}, while the writer's lease was still valid{until}"
+    ended = "its lease ran out" if own.expired or own.until_ns is None else "it released it"
+    return f"{ended} at {seconds(until_ns)}, and {got}"
+
+
+def _effect(own: Hold, evidence: Evidence | None, *, accepted: bool) -> str:
+    if evidence is None:
+        return "accepted" if accepted else "refused because a higher token had been seen"
+    before = "empty" if evidence.before is None else f'"{evidence.before}"'
+    if accepted:
+        return f'accepted and changed the value from {before} to "{evidence.after}"'
+    return f"refused (token {own.token} is lower than {evidence.highest_token}), so the value stayed {before}"
+
+
+def counted(count: int, what: str) -> str:
+    return f"{count} {what}{'' if count == 1 else 's'}"
+
+
+def seconds(time_ns: int) -> str:
+    return f"{time_ns / 1e9:.1f} s"
