@@ -4,8 +4,9 @@ import { el, say, set, show } from "./dom.ts";
 import { tell } from "./faults.ts";
 import { isLeader } from "./history.ts";
 import { Help } from "./help.ts";
+import { namespaceOf } from "./namespaces.ts";
 import { drawSpread } from "./spread.ts";
-import { clashes, hasTerms, standing } from "./state.ts";
+import { clashes, hasTerms, isSharded, leadership, standing } from "./state.ts";
 import type { State } from "./state.ts";
 import { Topology } from "./topology.ts";
 import type { Chosen } from "./topology.ts";
@@ -27,8 +28,8 @@ export class SystemCard {
   constructor(id: string, name: string, kind: string, choose: (chosen: Chosen) => void) {
     this.topology = new Topology(id, choose);
     this.root = el(
-      "section", { class: "card system", "aria-label": name },
-      el("header", {}, el("h2", {}, name, " ", el("small", {}, kind)), this.#status), this.#faults, this.topology.root,
+      "section", { class: "card system", "aria-label": `${name} in ${namespaceOf(id)}` },
+      el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${namespaceOf(id)}`)), this.#status), this.#faults, this.topology.root,
       this.#legend, this.#load, this.#spread, this.#help.root,
     );
   }
@@ -37,20 +38,21 @@ export class SystemCard {
     const { id } = this.topology;
     const system = state.systems.get(id);
     if (!system) return;
-    const leads = system.leader && `${system.leader} leads${system.term === undefined ? "" : ` in term ${system.term}`}`;
+    const leads = system.leader && leadership(system);
     const roles = hasTerms(system);
-    const alarms = clashes(state, id, atMs).map((lock) => `Several believe to hold ${lock}`);
+    const alarms = clashes(state, id, atMs).map(({ lock, holders }) =>
+      `Two holders of ${lock}: ${holders.map((one) => `${one.member}/${one.client}`).join(" and ")}`);
     // Cut off, it cannot know better, and may go on answering clients.
     const others = leads && system.members?.filter((one) => one.reachable && isLeader(one.role) && one.name !== system.leader).map((one) => one.name);
-    if (others && others.length) alarms.push(`${leads}, and ${others.join(", ")} believe${others.length > 1 ? "" : "s"} to lead`);
-    say(this.#status, alarms.join(", ") || leads || system.message || (roles ? "Nobody leads" : system.ready ? "Ready" : "Starting"));
+    if (others && others.length) alarms.push(`${leads}, and ${others.join(", ")} still ${others.length > 1 ? "believe they lead" : "believes it leads"}${isSharded(system) ? " the directory" : ""}`);
+    say(this.#status, alarms.join(", ") || leads || system.message || (roles ? leadership(system) : system.ready ? "Ready" : "Starting"));
     set(this.#status, "class", `status${!alarms.length && (leads || system.ready) ? "" : " bad"}`);
     this.#legend.hidden = !roles;
     const faults = standing(state, id);
     show(this.#faults, JSON.stringify([faults.map((one) => one.id), Math.floor(atMs / 1000)]), () =>
       faults.map((fault) => {
         const left = fault.endsMs && fault.endsMs > atMs ? `, ${span(fault.endsMs - atMs)} left` : "";
-        return el("li", {}, `${tell(fault)}${left}`);
+        return el("li", {}, `${tell(fault, system)}${left}`);
       }),
     );
     const page = [...state.loads.values()].find((load) => load.system === id && load.page)?.page;

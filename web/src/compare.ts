@@ -12,15 +12,15 @@ import { count, span } from "./words.ts";
 const MOST = 12;
 const NAMES = ["before", "after"] as const;
 
-const ms = (value?: number | null): string => (value === undefined || value === null ? "not stated" : span(value));
+const ms = (value?: number | null): string => (value === undefined || value === null ? "not measured" : span(value));
 
 /** What people ask of a run first. */
 function numbers({ verdict, headline }: PastRun): [string, string][] {
   const done = headline?.operations;
   return [
     ["verdict", verdict ?? "none"],
-    ["until there was a new leader", ms(headline?.failoverMs)],
-    ["nothing could be written for", ms(headline?.unavailabilityMs)],
+    ["time until a new leader", ms(headline?.failoverMs)],
+    ["longest time without a successful write", ms(headline?.unavailabilityMs)],
     ["leader", `${headline?.leaderBefore ?? "–"} → ${headline?.leaderAfter ?? "–"}`],
     ["operations done", done ? count(done.ok) : "–"],
     ["failed", done ? count(done.fail) : "–"],
@@ -77,7 +77,7 @@ export async function compare(uids: readonly [string, string]): Promise<HTMLElem
     el("div", { class: "stage" }, el("div", { class: "pair" }, one.systems, other.systems)),
     el("div", { class: "side" },
       el("section", { class: "card differences" }, el("h2", {}, "What differs"),
-        table("What came of it", numbers(runs[0] as PastRun).map(([name, value], row) => [name, value, numbers(runs[1] as PastRun)[row]?.[1] ?? ""])),
+        table("Results", numbers(runs[0] as PastRun).map(([name, value], row) => [name, value, numbers(runs[1] as PastRun)[row]?.[1] ?? ""])),
         settings.length > 0 && settings.length <= MOST && table("Settings", settings.map(row)),
         settings.length > MOST && el("details", {}, el("summary", {}, `${settings.length} settings`), table("Settings", settings.map(row))),
         !settings.length && el("p", {}, "Both ran with the same settings: what differs is chance."),

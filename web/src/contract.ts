@@ -55,6 +55,7 @@ export interface Fault extends Dated {
   members?: string[];
   makes?: string;
   edges?: Edge[];
+  onsets?: { member: string; beganMs: number }[];
   beganMs?: number;
   observedMs?: number;
   endsMs?: number;
@@ -92,6 +93,7 @@ export interface Run extends Dated {
   reasons?: string[];
   checks?: CheckResult[];
   story?: string[];
+  headline?: string[];
   systems?: string[];
   files?: Record<string, number>;
 }
@@ -145,6 +147,12 @@ export interface Holds extends Dated {
   holds?: Hold[];
 }
 
+export interface Clash {
+  id: string;
+  lock: string;
+  holders: Hold[];
+}
+
 export interface Slice {
   ok?: number;
   fail?: number;
@@ -177,6 +185,7 @@ export interface Mark {
   member?: string;
   term?: number;
   leader?: string;
+  clash?: Clash;
 }
 
 export interface Gone extends Dated {
@@ -216,6 +225,8 @@ export interface Order {
   value?: string;
   seconds?: number;
   preview?: boolean;
+  namespace?: string;
+  faults?: string[];
 }
 
 export interface Answer {
@@ -262,6 +273,7 @@ export interface Proof {
   misfit?: number;
   others?: number;
   events?: Mark[];
+  holds?: boolean;
 }
 
 export interface Difference {

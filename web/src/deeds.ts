@@ -2,6 +2,8 @@
 
 import type { Answer, Deed, Done, Order, System } from "./contract.ts";
 import { el, say } from "./dom.ts";
+import { tell as describe } from "./faults.ts";
+import { located } from "./namespaces.ts";
 import type { Panel } from "./panel.ts";
 import type { State } from "./state.ts";
 import type { Chosen } from "./topology.ts";
@@ -22,7 +24,10 @@ function token(): string {
   return sessionStorage.getItem(KEY) ?? "";
 }
 
-const AFTER = { waiting: "It is to begin", standing: "It stands", healing: "It is over, and what is left of it is looked for", over: "It is over", refused: "It does not begin" };
+const AFTER = {
+  waiting: "The fault is about to begin", standing: "The fault is active", healing: "The fault has ended; probes are checking that it is gone",
+  over: "The fault is over", refused: "The fault was refused",
+};
 
 export class Deeds {
   readonly root = el("div", { class: "tools" });
@@ -30,18 +35,31 @@ export class Deeds {
   #deeds: Deed[] = [];
   #form: Form | undefined;
 
-  constructor(private readonly panel: Panel) {}
+  /** `now`: what the page shows of the lab at present. `namespace`: the only one shown, if so. */
+  constructor(private readonly panel: Panel, private readonly now: () => State, private readonly namespace?: string) {}
 
   /** A lab without deeds (an older one) has no buttons. */
   async load(): Promise<void> {
     const answer = await fetch("v1/lab/deeds").catch(() => undefined);
     if (!answer?.ok) return;
     this.#deeds = ((await answer.json()) as { deeds?: Deed[] }).deeds ?? [];
-    const open = (deed: Deed) => (): void => this.#open(deed.title, (form) => [form.choice(deed), form.button(deed, {})]);
+    const open = (deed: Deed) => (): void => this.#open(deed.title, (form) =>
+      deed.name === "heal" ? this.#heal(deed, form) : [form.choice(deed), form.button(deed, { namespace: this.namespace })]);
     this.root.replaceChildren(
       ...this.#deeds.filter((deed) => deed.on === "scenario" || deed.on === "lab").map((deed) =>
         el("button", { type: "button", click: open(deed) }, deed.title)),
     );
+  }
+
+  /** Lists the faults and heals exactly those, not one that somebody else creates meanwhile. */
+  #heal(deed: Deed, form: Form): Node[] {
+    const { faults, systems } = this.now();
+    const active = [...faults.values()].filter(({ phase = "waiting" }) => phase === "standing" || phase === "waiting");
+    if (!active.length) return [el("p", {}, `No fault is active${this.namespace ? ` in ${this.namespace}` : ""}.`)];
+    return [
+      el("ul", { class: "choice" }, ...active.map((one) => el("li", {}, located(describe(one, systems.get(one.system ?? "")), one.id, true)))),
+      form.button(deed, { faults: active.map((one) => one.id) }, active.length > 1 ? `Heal these ${active.length} faults` : "Heal this fault"),
+    ];
   }
 
   /** A member, or what lies between two. */
@@ -49,7 +67,7 @@ export class Deeds {
     const others = (of?.members ?? []).map((one) => one.name);
     const on = (what: Deed["on"]): Deed[] => this.#deeds.filter((deed) => deed.on === what);
     if (source && target) {
-      this.#open(`${source} – ${target}`, (form) => [
+      this.#open(located(`${source} – ${target}`, system, true), (form) => [
         form.seconds(),
         ...on("edge").flatMap((deed) =>
           [[source, target], [target, source]].map(([from = "", to = ""]) =>
@@ -58,7 +76,7 @@ export class Deeds {
     } else if (member) {
       const links = others.filter((other) => other !== member).map((other) =>
         el("button", { type: "button", click: () => this.choose({ system, source: member, target: other }, of) }, other));
-      this.#open(member, (form) => [
+      this.#open(located(member, system, true), (form) => [
         form.seconds(), ...on("member").map((deed) => form.button(deed, { system, member })),
         on("edge").length > 0 && links.length > 0 && el("p", { class: "links" }, "Only its link to ", ...links),
         !!of?.keys && on("key").length > 0 && form.keys(on("key"), { system, member }),
@@ -82,7 +100,7 @@ export class Deeds {
 function tell({ value, error, member, term, tookMs = 0 }: Answer, { key = "", value: wrote }: Order): string {
   const who = `${member ?? "The member"}${term === undefined ? "" : `, term ${term},`}`;
   if (error) return `${who} did not do it: ${error.replace(/\.$/, "")}.`;
-  const what = wrote !== undefined ? `has written ${key}` : value === undefined ? `knows no ${key}` : `says that ${key} is “${value}”`;
+  const what = wrote !== undefined ? `has written ${key}` : value === undefined ? `has no key ${key}` : `says that ${key} is “${value}”`;
   return `${who} ${what} (${span(tookMs)}).`;
 }
 
@@ -101,7 +119,7 @@ class Form {
 
   constructor(private readonly token: string) {
     this.copy.addEventListener("click", () => void this.#copy());
-    if (!token) say(this.said, "To do something from here, open the page by the link that `faultlab up` prints.");
+    if (!token) say(this.said, "To do something from here, open the page with the link that `faultlab up` prints.");
   }
 
   seconds(): HTMLElement {
@@ -156,7 +174,7 @@ class Form {
       this.made = preview ? undefined : done.ids?.[0];
       say(this.after, "");
       const shown = done.command || done.yaml;
-      const how = done.command ? "The same in a terminal:" : "The same by kubectl:";
+      const how = done.command ? "The same in a terminal:" : "The same with kubectl:";
       say(this.yaml, shown);
       this.yaml.hidden = this.copy.hidden = !shown;
       say(this.copy, done.command ? "Copy the command" : "Copy the YAML");

@@ -1,6 +1,6 @@
 /** What a fault does, in words for everybody. Pure. */
 
-import type { Fault } from "./contract.ts";
+import type { Fault, System } from "./contract.ts";
 import { way } from "./ring.ts";
 import { plain } from "./words.ts";
 
@@ -13,18 +13,29 @@ function names(all: readonly string[]): string {
   return shown.length < 2 ? shown.join() : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
 }
 
-/** Whether its members and all others hear nothing of each other. */
-function parts({ members = [], edges = [] }: Fault): boolean {
+/** Those who hear nothing of its members and the other way round; nobody unless the cut has two such sides. */
+function otherSide({ members = [], edges = [] }: Fault): string[] {
   const cut = new Set(edges.filter((edge) => edge.state !== "slow").map((edge) => way(edge.source, edge.target)));
   const others = [...new Set(edges.flatMap((edge) => [edge.source, edge.target]))].filter((name) => !members.includes(name));
-  return others.length > 0 && members.every((one) => others.every((other) => cut.has(way(one, other)) && cut.has(way(other, one))));
+  return members.every((one) => others.every((other) => cut.has(way(one, other)) && cut.has(way(other, one)))) ? others : [];
 }
 
-export function tell(fault: Fault): string {
+/** Whether it acts on the member at that moment: a pause before a write reaches each member at its own time. */
+export const strikes = ({ members, onsets }: Fault, member: string, atMs: number): boolean =>
+  onsets ? onsets.some((one) => one.member === member && one.beganMs <= atMs) : !!members?.includes(member);
+
+/** `system`: the one that it is aimed at. A bridge appears in no cut edge, so only the system's members reveal it. */
+export function tell(fault: Fault, system?: System): string {
   const { members = [], makes } = fault;
   const be = members.length > 1 ? "are" : "is";
-  if (members.length && makes?.endsWith("ed") && !makes.includes(" ")) return `${names(members)} ${be} ${makes}`;
-  if (members.length && !makes && parts(fault)) return `${names(members)} ${be} cut off`;
+  if (members.length && makes?.endsWith("ed") && !makes.includes(" ")) return `${names(members)} ${be} ${makes}${fault.onsets ? " just before a write" : ""}`;
+  const others = members.length && !makes ? otherSide(fault) : [];
+  if (others.length) {
+    const bridges = system?.members?.map((one) => one.name).filter((name) => !members.includes(name) && !others.includes(name));
+    if (bridges?.length === 0) return `${names(members)} ${be} cut off`;
+    const across = bridges ? `; ${names(bridges)} still ${bridges.length > 1 ? "reach" : "reaches"} both sides` : "";
+    return `${names(members)} ${be} cut off from ${names(others)}${across}`;
+  }
   if ((fault.does ?? "").length > LONGEST && members.length && fault.edges?.length) return `Links of ${names(members)} are cut`;
   return fault.does || plain(fault.kind);
 }

@@ -3,7 +3,7 @@
 import type { System } from "./contract.ts";
 import { el, show } from "./dom.ts";
 import { isLeader } from "./history.ts";
-import { hasTerms } from "./state.ts";
+import { hasTerms, isSharded } from "./state.ts";
 import type { State } from "./state.ts";
 
 const TOPICS = {
@@ -15,22 +15,22 @@ const TOPICS = {
   ],
   primary: [
     "Each circle is a member: a server with a copy of the same data. One of them (the crown) takes the writes, and the others copy it.",
-    "Nothing gets through where a line is red. When the others hear nothing from the one with the crown, they take another.",
+    "Nothing gets through where a line is red. When the others hear nothing from the one with the crown, they choose another.",
     "A dashed blue circle still believes that it leads. What clients write there is lost once it hears of the other.",
   ],
   locks: [
-    "Only one client at a time is to hold a lock. Each row is one way to build such a lock, with its servers and the clients that want it.",
-    "A blue member believes that it holds the lock. Two at once are red: one of them is wrong, and both may write.",
+    "Only one client at a time may hold a lock. Each row is one way to build such a lock, with its servers and the clients that want it.",
+    "A blue member holds the lock. Two members turn red when the guard sees both inside with a valid lease: the lock has failed, and both may write.",
   ],
   shards: [
-    "The keys are parted into shards, and each shard lives on a few of the nodes. The table shows which node answers for which shard, and how busy it is.",
-    "Where one node has too much to do, shards move to others or are split. The node with the crown directs that.",
+    "The keys are divided into shards, and each shard lives on a few of the nodes. The table shows which node leads which shard, and how busy it is: the store has no single leader.",
+    "Where one node has too much to do, shards move to others or are split. The node with the crown leads the directory of shards and directs these moves; the numbers in the circles are the directory's terms.",
   ],
   group: ["Each circle is a member: one of the servers that do this together. Nothing gets through where a line is red."],
 };
 
 function topic(state: State, system: System): keyof typeof TOPICS {
-  if (state.spreads.has(system.id)) return "shards";
+  if (isSharded(system)) return "shards";
   if (state.holds.has(system.id) || system.members?.some((member) => member.part)) return "locks";
   if (hasTerms(system)) return "leader";
   return system.members?.some((member) => isLeader(member.role)) ? "primary" : "group";

@@ -1,5 +1,7 @@
 /** What was, up to an hour of it: the lab at any moment, and lanes, bands, marks and rates for the time axis. */
 
+import { holderName, track } from "./clashes.ts";
+import type { Overlap } from "./clashes.ts";
 import { TICK_MS } from "./contract.ts";
 import type { Change, Fault, Holds, Load, Mark, Slice, System } from "./contract.ts";
 import { apply, EMPTY } from "./state.ts";
@@ -57,6 +59,7 @@ export class History {
   firstMs = 0;
   lastMs = 0;
   marks: Mark[] = [];
+  overlaps: readonly Overlap[] = [];
   /** By id and beginning: one that is applied again is another band. */
   readonly faults = new Map<string, Fault>();
   /** By `laneKey`. */
@@ -134,6 +137,7 @@ export class History {
   }
 
   #draw(change: Change): void {
+    this.overlaps = track(this.overlaps, change);
     if (change.type === "lab") {
       const there = new Set(change.systems?.map((system) => system.id));
       for (const [key, spans] of this.lanes) if (!there.has(key.slice(0, key.indexOf(" ")))) close(spans, change.atMs);
@@ -158,17 +162,13 @@ export class History {
     }
   }
 
-  /** A lane for each lock: a stretch while the same believe to hold it. */
+  /** A lane for each lock: a stretch for as long as the samples show the same holders. */
   #drawHolds({ id, atMs, holds = [] }: Holds): void {
     const by = new Map<string, string[]>();
-    const system = `${id.slice(id.lastIndexOf("/") + 1)}-`;
-    for (const { lock, member, client } of holds) {
-      // What the lane says already is left out of the name.
-      const short = [`${system}${lock}-`, system].reduce((name, start) => name.startsWith(start) ? name.slice(start.length) : name, member);
-      by.set(lock, [...(by.get(lock) ?? []), `${short}/${client}`].sort());
-    }
+    for (const hold of holds) by.set(hold.lock, [...(by.get(hold.lock) ?? []), holderName(id, hold)].sort());
     const known = this.locks.get(id) ?? [];
-    this.locks.set(id, [...new Set([...known, ...by.keys()])].sort());
+    const parts = this.systems.get(id)?.members?.flatMap((member) => member.part ?? []) ?? [];
+    this.locks.set(id, [...new Set([...known, ...parts, ...by.keys()])].sort());
     for (const lock of this.locks.get(id) ?? []) {
       const key = laneKey(id, `lock ${lock}`);
       const holders = by.get(lock) ?? [];
@@ -209,6 +209,7 @@ export class History {
     if (kept.firstMs === this.firstMs) return;
     this.firstMs = kept.firstMs;
     this.marks = this.marks.filter((mark) => mark.atMs >= this.firstMs).slice(-KEEP_MARKS);
+    this.overlaps = this.overlaps.filter((one) => (one.toMs ?? Infinity) >= this.firstMs).slice(-KEEP_MARKS);
     for (const [key, fault] of this.faults) if ((fault.endedMs ?? Infinity) < this.firstMs) this.faults.delete(key);
     for (const [key, spans] of this.lanes) {
       const rest = spans.filter((span) => (span.toMs ?? Infinity) >= this.firstMs);
@@ -233,6 +234,7 @@ export class History {
     this.latest = EMPTY;
     this.firstMs = this.lastMs = 0;
     this.marks = [];
+    this.overlaps = [];
     this.#blocks = [];
     for (const table of [this.faults, this.lanes, this.locks, this.systems, this.loads, this.#slices]) table.clear();
   }

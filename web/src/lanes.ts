@@ -1,11 +1,11 @@
 /** The upper half of the time axis: phases of runs, faults as bands, and a lane for each member. */
 
+import { holderName } from "./clashes.ts";
+import type { Overlap } from "./clashes.ts";
 import { colours } from "./colours.ts";
 import type { Fault, Mark, PhaseSpan } from "./contract.ts";
-import { tell } from "./faults.ts";
 import { isCandidate } from "./history.ts";
 import type { Span } from "./history.ts";
-import { SURE_MS } from "./state.ts";
 import { plain } from "./words.ts";
 
 export interface Lane {
@@ -14,6 +14,9 @@ export interface Lane {
   system: string;
   member: string;
   spans: readonly Span[];
+  overlaps?: readonly Overlap[];
+  /** What its leader does, if not simply lead. */
+  leads?: string;
 }
 
 export interface Rows {
@@ -25,6 +28,8 @@ export interface Rows {
   faults: readonly Fault[];
   lanes: readonly Lane[];
   marks: readonly Mark[];
+  /** The label of a fault's band. */
+  label: (fault: Fault) => string;
 }
 
 export interface Measures {
@@ -105,7 +110,7 @@ export function drawLanes(to: CanvasRenderingContext2D, rows: Rows, measures: Me
       const [from, until] = [fault.beganMs ?? 0, ended(fault, rows.endMs)];
       if (!seen(from, until)) continue;
       const [left, wide] = bar(from, until, ink.cut, 2);
-      within(tell(fault), left, wide, ink.page, 600);
+      within(rows.label(fault), left, wide, ink.page, 600);
     }
     y += row;
   }
@@ -118,7 +123,7 @@ export function drawLanes(to: CanvasRenderingContext2D, rows: Rows, measures: Me
     if (right > left) to.fillRect(left, y, right - left, height);
   }
 
-  for (const { name: title, system, member, spans } of rows.lanes) {
+  for (const { name: title, system, member, spans, overlaps = [], leads = "leads" } of rows.lanes) {
     name(title);
     for (const span of spans) {
       const until = span.toMs ?? rows.endMs;
@@ -130,15 +135,24 @@ export function drawLanes(to: CanvasRenderingContext2D, rows: Rows, measures: Me
           within("no answer", left, wide, ink.soft);
         }
       } else if (span.holders) {
-        const clash = span.holders.length > 1 && until - span.fromMs >= SURE_MS;
-        const [left, wide] = bar(span.fromMs, until, clash ? ink.cut : ink.leader, clash ? 0 : 3);
-        within(span.holders.join(" and "), left, wide, clash ? ink.page : ink["on-leader"], 600);
+        const [left, wide] = bar(span.fromMs, until, ink.leader, 3);
+        within(span.holders.join(" and "), left, wide, ink["on-leader"], 600);
       } else if (span.leads) {
         const [left, wide] = bar(span.fromMs, until, ink.leader, 2);
-        const term = span.term === undefined ? [] : [`leads, term ${span.term}`, `term ${span.term}`, String(span.term)];
-        within(term[0] ?? "leads", left, wide, ink["on-leader"], 600, ...term);
+        const term = span.term === undefined ? [] : [`${leads}, term ${span.term}`, `term ${span.term}`, String(span.term)];
+        within(term[0] ?? leads, left, wide, ink["on-leader"], 600, ...term);
       } else if (isCandidate(span.role)) bar(span.fromMs, until, ink.candidate, row * 0.28);
       else bar(span.fromMs, until, ink.follower, row * 0.4);
+    }
+    const visible = overlaps.filter((one) => seen(one.fromMs, one.toMs ?? rows.endMs));
+    for (const one of visible) bar(one.fromMs, one.toMs ?? rows.endMs, ink.cut, 1);
+    // The bars are mostly too narrow for text, so the first one's holders are named before it.
+    if (visible[0]) {
+      const text = `${visible[0].holders.map((hold) => holderName(system, hold)).join(" and ")} `;
+      to.font = `600 ${size}px ${ink.font}`;
+      to.fillStyle = ink.cut;
+      const left = x(visible[0].fromMs) - to.measureText(text).width;
+      if (left > gutter) to.fillText(text, left, y + row / 2 + 0.5);
     }
     for (const mark of rows.marks) {
       if (mark.member !== member || mark.of !== system || mark.event !== "ElectionStarted" || !seen(mark.atMs, mark.atMs + 1)) continue;

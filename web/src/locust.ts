@@ -45,7 +45,7 @@ class Tab {
   readonly #link = el("p", { class: "stream", role: "status" }, "Connecting");
   readonly #lab = el("a", { target: "_top", hidden: true }, "The lab’s page");
   readonly #untold = el("p", { class: "untold", hidden: true },
-    "Nobody has told this load of faults and leaders: the lab’s operator does, once it sees the load.");
+    "No faults or leaders to show yet: the lab’s operator sends them once it sees this load.");
   readonly #errors = el("tbody");
   readonly #noErrors = el("p", { hidden: true }, "None so far.");
   readonly #main = el("main", { class: "tab", hidden: true });

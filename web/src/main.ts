@@ -5,13 +5,15 @@ import { compare } from "./compare.ts";
 import { TICK_MS } from "./contract.ts";
 import type { Change } from "./contract.ts";
 import { Deeds } from "./deeds.ts";
-import { el, say, set } from "./dom.ts";
+import { el, say, set, show } from "./dom.ts";
 import { ALL_S, clockAheadMs, follow, proofs, replay } from "./feed.ts";
+import { Scope } from "./namespaces.ts";
 import { Panel } from "./panel.ts";
 import { showPast } from "./past.ts";
 import { Proofs } from "./proofs.ts";
 import type { Chosen } from "./topology.ts";
 import { FRESH_MS, View } from "./view.ts";
+import { moment } from "./words.ts";
 
 /** For the older past to come. */
 const PATIENCE_MS = 5000;
@@ -30,7 +32,9 @@ async function showTwo(runs: [string, string]): Promise<void> {
 
 class Page {
   readonly #panel = new Panel();
-  readonly #deeds = new Deeds(this.#panel);
+  readonly #scope = new Scope(new URLSearchParams(location.search).get("namespace") || undefined);
+  readonly #namespaces = el("select", { "aria-label": "Namespace", hidden: true });
+  readonly #deeds = new Deeds(this.#panel, () => this.#view.history.latest, this.#scope.only);
   readonly #view: View;
   readonly #proofs: Proofs;
   readonly #empty = el("section", { class: "card empty", hidden: true });
@@ -50,17 +54,24 @@ class Page {
       this.#empty.hidden = !!run || !this.#connected || state.systems.size > 0;
       this.#proofs.update();
       this.#deeds.update(state);
+      if (!run) this.#offerNamespaces();
+      if (this.#connected) this.#sayWhen();
     };
+    // The choice is part of the address, so it can be bookmarked and the history is fetched again.
+    this.#namespaces.addEventListener("change", () => {
+      const { value } = this.#namespaces;
+      location.search = value && `?namespace=${encodeURIComponent(value)}`;
+    });
     view.story.replays = !run;
     this.#empty.append(
-      el("h2", {}, "Nothing runs now"), el("p", {}, "Press “Run a scenario”, or type this, and watch it here:"),
+      el("h2", {}, "Nothing is running"), el("p", {}, "Press “Run a scenario”, or type this, and watch it here:"),
       el("pre", {}, "faultlab run raft-leader-partition"),
     );
     document.body.append(
-      el("header", { class: "top" }, el("h1", {}, "Faultlab"), this.#link,
+      el("header", { class: "top" }, el("h1", {}, "Faultlab"), this.#link, this.#namespaces,
         run ? null : this.#deeds.root,
         el("nav", {}, run && el("a", { href: "./" }, "Back to live"),
-          el("button", { type: "button", click: () => void showPast(this.#panel) }, "Past runs"))),
+          el("button", { type: "button", click: () => void showPast(this.#panel, this.#scope.only) }, "Past runs"))),
       el("main", {}, el("div", { class: "stage" }, view.systems, this.#empty), timeline.root, this.#proofs.root,
         el("div", { class: "side" }, this.#panel.root, view.story.root)),
     );
@@ -90,9 +101,25 @@ class Page {
     this.#leave?.();
     this.#leave = follow(this.#take, (yes) => {
       this.#connected = yes;
-      say(this.#link, yes ? "Live" : "Not connected. Trying again");
-      set(this.#link, "class", yes ? "stream on" : "stream off");
+      if (yes) return this.#sayWhen();
+      say(this.#link, "Not connected. Trying again");
+      set(this.#link, "class", "stream off");
     }, backS);
+  }
+
+  #sayWhen(): void {
+    const { following, playing, atMs } = this.#view.player;
+    say(this.#link, following ? "Live" : playing ? "Replaying the past" : `Paused at ${moment(atMs, 0)}`);
+    set(this.#link, "class", following ? "stream on" : "stream behind");
+  }
+
+  #offerNamespaces(): void {
+    const { only, seen } = this.#scope;
+    const names = [...seen].sort();
+    this.#namespaces.hidden = !only && names.length < 2;
+    show(this.#namespaces, names.join(), () => [
+      el("option", { value: "" }, "All namespaces"), ...names.map((name) => el("option", { value: name, selected: name === only }, name)),
+    ]);
   }
 
   /** All that the lab keeps, told anew from its beginning. */
@@ -112,9 +139,11 @@ class Page {
     return Date.now() - this.#aheadMs;
   }
 
-  readonly #take = (change: Change): void => {
+  readonly #take = (received: Change): void => {
     const { history, player } = this.#view;
     this.#heardMs = performance.now();
+    const change = this.#scope.filter(received);
+    if (!change) return;
     history.take(change);
     if (player.following && change.atMs > this.#now() - FRESH_MS) this.#view.pass(change);
   };

@@ -6,10 +6,10 @@ import type { Panel } from "./panel.ts";
 
 const MOST = 50;
 
-export async function showPast(panel: Panel): Promise<void> {
+export async function showPast(panel: Panel, namespace?: string): Promise<void> {
   try {
     // They come with the oldest first.
-    const runs = (await pastRuns()).filter((run) => run.verdict).slice(-MOST).reverse();
+    const runs = (await pastRuns()).filter((run) => run.verdict && (!namespace || run.namespace === namespace)).slice(-MOST).reverse();
     const chosen = new Set<string>();
     const both = el("button", { type: "button", disabled: true }, "Compare two");
     both.addEventListener("click", () => {
@@ -24,7 +24,7 @@ export async function showPast(panel: Panel): Promise<void> {
     const lines = runs.map((run) =>
       el("li", {}, el("input", { type: "checkbox", "aria-label": `Compare ${run.title || run.name}`, change: choose(run.uid) }), " ",
         el("a", { href: `?run=${encodeURIComponent(run.uid)}` }, run.title || run.name), " ",
-        el("small", {}, `${run.verdict ?? ""}, ${run.startedAt ? new Date(run.startedAt).toLocaleString() : ""}`)),
+        el("small", {}, `${run.verdict ?? ""}, in ${run.namespace}, ${run.startedAt ? new Date(run.startedAt).toLocaleString() : ""}`)),
     );
     panel.open("Past runs", runs.length ? el("ul", { class: "past" }, ...lines) : el("p", {}, "There are none yet."),
       runs.length > 1 && el("div", { class: "deeds" }, both),

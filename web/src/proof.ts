@@ -24,19 +24,23 @@ const fit = (text: string, wide: number): string => {
   return text.length <= most ? text : `…${text.slice(1 - most)}`;
 };
 
-function picture(proof: Proof): SVGSVGElement {
+function picture(proof: Proof, zeroMs: number): SVGSVGElement {
   const operations = [...(proof.operations ?? [])].sort((a, b) => a.fromMs - b.fromMs);
   const at = moments(operations);
   const held = proof.held ?? [];
   const lines = Math.max(0, ...held.map((one) => Math.min(VALUES + 1, one.values.length)));
   const top = held.length ? TOP + lines * LINE + 14 : 4;
-  const width = Math.max(320, (at.length + 1) * STEP);
+  const width = Math.max(proof.holds ? 680 : 320, (at.length + 1) * STEP);
   const height = top + operations.length * ROW + 6;
   const step = width / (at.length + 1);
   const x = (ms: number): number => (at.findLastIndex((one) => one <= ms) + 0.5) * step;
   const drawn = svg("svg", { viewBox: `0 0 ${width} ${height}`, role: "img", "aria-label": proof.why });
   drawn.style.width = `${width / 16}rem`;
 
+  if (proof.holds) {
+    const [left, right] = [x(Math.max(...operations.map((one) => one.fromMs))), x(Math.min(...operations.map((one) => one.toMs ?? Infinity)))];
+    drawn.append(svg("rect", { class: "both", x: left, y: 0, width: right - left, height }));
+  }
   const end = operations.find((one) => one.id === proof.misfit)?.toMs;
   if (end !== undefined) {
     const last = x(end);
@@ -61,7 +65,8 @@ function picture(proof: Proof): SVGSVGElement {
     const [left, right] = [x(one.fromMs), one.toMs === undefined ? width : x(one.toMs)];
     const who = one.member ? ` at ${one.member}` : "";
     const misfit = one.id === proof.misfit;
-    const said = `client ${one.client}${who} ${one.did}${one.toMs === undefined ? " (no answer)" : ""}`;
+    const when = proof.holds ? ` (${moment(one.fromMs, zeroMs, 1)} to ${moment(one.toMs ?? one.fromMs, zeroMs, 1)})` : "";
+    const said = `client ${one.client}${who} ${one.did}${when}${one.toMs === undefined ? " (no answer)" : ""}`;
     drawn.append(
       svg("g", { class: `guilty${one.changes ? " changes" : ""}${misfit ? " misfit" : ""}${one.toMs === undefined ? " open" : ""}` },
         svg("text", { x: Math.max(0, Math.min(left, width - said.length * LETTER)), y: y + 14 }, said),
@@ -74,21 +79,22 @@ function picture(proof: Proof): SVGSVGElement {
 /** `seek` shows a moment; `zeroMs`: since when times are told, 0 for the time of day. */
 export function drawProof(proof: Proof, zeroMs = 0, seek?: (ms: number) => void): HTMLElement {
   const operations = proof.operations ?? [];
-  const end = operations.find((one) => one.id === proof.misfit)?.toMs ?? operations[0]?.fromMs ?? proof.events?.[0]?.atMs;
+  const end = operations.find((one) => one.id === proof.misfit)?.toMs ?? (proof.holds ? Math.min(...operations.map((one) => one.toMs ?? Infinity)) : operations[0]?.fromMs) ?? proof.events?.[0]?.atMs;
   const first = Math.min(...operations.map((one) => one.fromMs));
   const list = el("table", {},
-    el("thead", {}, el("tr", {}, ...["asked", "took", "client", "answered by", "what"].map((text) => el("th", { scope: "col" }, text)))),
+    el("thead", {}, el("tr", {}, ...["began", "took", "client", proof.holds ? "pod" : "answered by", "what"].map((text) => el("th", { scope: "col" }, text)))),
     el("tbody", {}, ...operations.map((one) =>
       el("tr", {}, el("td", {}, `+${span(one.fromMs - first)}`), el("td", {}, one.toMs === undefined ? "no answer" : span(one.toMs - one.fromMs)),
         el("td", {}, one.client), el("td", {}, one.member ?? "", one.term === undefined ? "" : `, term ${one.term}`), el("td", {}, one.did)))));
   return el(
     "article", { class: "proof" },
     el("p", { class: "why" }, proof.why),
-    operations.length > 0 && el("div", { class: "wide", tabindex: 0, role: "group", "aria-label": "Guilty operations" }, picture(proof)),
-    operations.length > 0 && el("p", { class: "legend" },
+    operations.length > 0 && el("div", { class: "wide", tabindex: 0, role: "group", "aria-label": "Guilty operations" }, picture(proof, zeroMs)),
+    proof.holds && el("p", { class: "legend" }, "Each bar is one hold; both clients held the lock in the red area. The drawing shows order, not duration."),
+    !proof.holds && operations.length > 0 && el("p", { class: "legend" },
       el("span", { class: "key changes" }, "changes something"), el("span", { class: "key reads" }, "only reads"),
-      proof.misfit !== undefined && el("span", { class: "key misfit" }, "cannot be"),
-      el("span", {}, "A bar lasts from a client's question to its answer; what it did happened at some moment of the bar. Only who came first is drawn, not how long it took.")),
+      proof.misfit !== undefined && el("span", { class: "key misfit" }, "impossible"),
+      el("span", {}, "A bar lasts from a client's request to its answer, and the operation took effect at some moment in between. The drawing shows order, not duration.")),
     !!proof.others && el("p", {}, `${proof.others.toLocaleString("en")} more are like this.`),
     !!proof.events?.length && el("ul", {}, ...proof.events.map((one) => el("li", {}, el("time", {}, moment(one.atMs, zeroMs, 1)), ` ${one.message}`))),
     operations.length > 0 && el("details", {}, el("summary", {}, "As a list"), el("div", { class: "wide", tabindex: 0, role: "group", "aria-label": "The same as a list" }, list)),

@@ -26,11 +26,11 @@ export class Proofs {
   }
 
   #show(run: Run, found: readonly Proof[]): void {
-    const { player, history } = this.view;
+    const { timeline } = this.view;
     this.root.hidden = !found.length;
     this.root.replaceChildren(
       el("h2", {}, run.verdict === "Fail" ? "Why it failed" : "What was found"),
-      ...found.map((proof) => drawProof(proof, player.live ? 0 : history.firstMs, (ms) => this.#seek(ms))),
+      ...found.map((proof) => drawProof(proof, timeline.zeroMs(), (ms) => this.#seek(ms))),
     );
   }
 

@@ -33,7 +33,7 @@ export function drawSpread(to: HTMLElement, spread: Spread | undefined): void {
     const hot = (spread.hotKeys ?? []).slice(0, 3).map((one) => `${one.key} (${Math.round(one.share * 100)} %)`);
     return [
       el("table", {}, el("caption", {}, "Shards by the node that leads them; the darker, the busier"), el("tbody", {}, ...rows)),
-      spread.maxToMean !== undefined && el("p", {}, `The busiest node bears ${spread.maxToMean.toFixed(1)} times the mean.`),
+      spread.maxToMean !== undefined && el("p", {}, `The busiest node carries ${spread.maxToMean.toFixed(1)} times the mean.`),
       hot.length > 0 && el("p", {}, `Hot keys: ${hot.join(", ")}`),
       ...(spread.moves ?? []).slice(0, 6).map((move) => el("p", { class: "move" }, `⇄ ${tell(move)}`)),
     ];

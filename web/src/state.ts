@@ -1,5 +1,7 @@
 /** The lab at one moment, and the one rule that makes the next moment of it. Pure: a state is never changed. */
 
+import { isRecent, track } from "./clashes.ts";
+import type { Overlap } from "./clashes.ts";
 import type { Change, Fault, Holds, Load, LogEnds, Run, Slice, Spread, System } from "./contract.ts";
 
 type Table<T> = ReadonlyMap<string, T>;
@@ -13,8 +15,8 @@ export interface State {
   runs: Table<Run>;
   spreads: Table<Spread>;
   holds: Table<Holds>;
-  /** By system and lock, since when several believe to hold it. */
-  shared: Table<Readonly<Record<string, number>>>;
+  /** Locks with two holders, now or a moment ago. */
+  overlaps: readonly Overlap[];
   /** By system and member: how far each log goes, gathered from the ticks. */
   logs: Table<Readonly<Record<string, LogEnds>>>;
   /** By load: its last tick. */
@@ -23,7 +25,7 @@ export interface State {
 
 export const EMPTY: State = {
   atMs: 0, world: "", systems: new Map(), loads: new Map(), faults: new Map(), runs: new Map(),
-  spreads: new Map(), holds: new Map(), shared: new Map(), logs: new Map(), slices: new Map(),
+  spreads: new Map(), holds: new Map(), overlaps: [], logs: new Map(), slices: new Map(),
 };
 
 const byId = <T extends { id: string }>(all: readonly T[] = []): Table<T> => new Map(all.map((one) => [one.id, one]));
@@ -46,7 +48,7 @@ export function apply(state: State, change: Change): State {
       return {
         ...EMPTY, atMs, world: change.world ?? "", systems: byId(change.systems), loads: byId(change.loads),
         faults: byId(change.faults), runs: byId(change.runs), spreads: byId(change.spreads),
-        holds: byId(change.holds), shared: new Map((change.holds ?? []).map((one) => [one.id, sharedLocks(EMPTY, one)])),
+        holds: byId(change.holds),
       };
     case "system":
       return { ...state, atMs, systems: put(state.systems, change.id, change) };
@@ -59,13 +61,13 @@ export function apply(state: State, change: Change): State {
     case "spread":
       return { ...state, atMs, spreads: put(state.spreads, change.id, change) };
     case "holds":
-      return { ...state, atMs, holds: put(state.holds, change.id, change), shared: put(state.shared, change.id, sharedLocks(state, change)) };
+      return { ...state, atMs, holds: put(state.holds, change.id, change) };
     case "gone": {
       const { id } = change;
       return {
         ...state, atMs, systems: without(state.systems, id), loads: without(state.loads, id),
         faults: without(state.faults, id), runs: without(state.runs, id), spreads: without(state.spreads, id),
-        holds: without(state.holds, id), shared: without(state.shared, id), logs: without(state.logs, id), slices: without(state.slices, id),
+        holds: without(state.holds, id), overlaps: track(state.overlaps, change), logs: without(state.logs, id), slices: without(state.slices, id),
       };
     }
     case "tick": {
@@ -78,28 +80,28 @@ export function apply(state: State, change: Change): State {
       for (const [load, slice] of Object.entries(change.loads ?? {})) slices = put(slices, load, { ...slice, atMs });
       return { ...state, atMs, logs, slices };
     }
-    case "mark":
-      return state;
+    case "mark": {
+      const overlaps = track(state.overlaps, change);
+      return overlaps === state.overlaps ? state : { ...state, overlaps: overlaps.filter((one) => isRecent(one, atMs)) };
+    }
   }
 }
 
-/** Members are asked one after the other: whoever has just let go of a lock may seem to hold it beside the next. */
-export const SURE_MS = 600;
-
-function sharedLocks(state: State, { id, atMs, holds = [] }: Holds): Record<string, number> {
-  const before = state.shared.get(id) ?? {};
-  const seen = new Set<string>();
-  const found: Record<string, number> = {};
-  for (const { lock } of holds) {
-    if (seen.has(lock)) found[lock] = before[lock] ?? atMs;
-    seen.add(lock);
-  }
-  return found;
+/** For each lock of a system that has or just had two holders, the latest overlap. */
+export function clashes(state: State, system: string, atMs: number): Overlap[] {
+  const recent = state.overlaps.filter((one) => one.system === system && isRecent(one, atMs));
+  return [...new Map(recent.map((one) => [one.lock, one])).values()];
 }
 
-/** The locks of a system that several certainly believe to hold. */
-export const clashes = (state: State, system: string, atMs: number): string[] =>
-  Object.entries(state.shared.get(system) ?? {}).flatMap(([lock, since]) => (atMs - since >= SURE_MS ? [lock] : []));
+/** Each of its shards has a leader; the system's `leader` only leads the directory. */
+export const isSharded = (system?: System): boolean => system?.kind === "ShardedStore";
+
+/** Who leads, in a sentence. */
+export function leadership(system: System): string {
+  const { leader, term } = system;
+  if (isSharded(system)) return leader ? `Each shard has its own leader; ${leader} directs moves` : "Nobody leads the directory, so no shard can move";
+  return leader ? `${leader} leads${term === undefined ? "" : ` in term ${term}`}` : "Nobody leads";
+}
 
 /** The faults that hold now. */
 export function standing(state: State, system?: string): Fault[] {

@@ -2,6 +2,7 @@
 
 import type { Mark, Run } from "./contract.ts";
 import { el, set, show } from "./dom.ts";
+import { located } from "./namespaces.ts";
 import { currentRun } from "./state.ts";
 import type { State } from "./state.ts";
 import { moment, plain, span } from "./words.ts";
@@ -18,6 +19,10 @@ export class Story {
 
   /** Whether past runs can be played at this address. */
   replays = false;
+  /** Whether several namespaces are shown, so that each line has to name its own. */
+  named = false;
+  /** When the load began, from which the run's sentences count. */
+  loadMs: number | undefined;
 
   constructor() {
     this.root = el(
@@ -37,7 +42,7 @@ export class Story {
   update(state: State, marks: readonly Mark[], atMs: number, zeroMs: number): void {
     const run = currentRun(state);
     this.#run.hidden = !run;
-    if (run) show(this.#run, JSON.stringify([run, run.endedMs ? 0 : Math.floor(atMs / 1000)]), () => this.#tell(run, atMs));
+    if (run) show(this.#run, JSON.stringify([run, this.named, run.endedMs ? 0 : Math.floor(atMs / 1000)]), () => this.#tell(run, atMs, zeroMs));
     const details = this.#details.checked;
     const told: Mark[] = [];
     for (let index = marks.length - 1; index >= 0 && told.length < LINES; index--) {
@@ -47,15 +52,15 @@ export class Story {
       }
     }
     const last = told[0];
-    show(this.#log, JSON.stringify([last?.atMs, last?.message, details, told.length]), () =>
+    show(this.#log, JSON.stringify([last?.atMs, last?.message, details, told.length, this.named]), () =>
       told.map((mark) =>
         el("li", { class: `${mark.weight ?? "news"} ${mark.event}` },
-          el("time", {}, moment(mark.atMs, zeroMs, 1)), " ", el("span", {}, mark.message)),
+          el("time", {}, moment(mark.atMs, zeroMs, 1)), " ", el("span", {}, located(mark.message, mark.of, this.named))),
       ),
     );
   }
 
-  #tell(run: Run, atMs: number): HTMLElement[] {
+  #tell(run: Run, atMs: number, zeroMs: number): HTMLElement[] {
     const phases = (run.phases ?? []).map((phase) => {
       const now = phase.endedMs === undefined && !run.endedMs;
       const took = span(Math.max(0, (phase.endedMs ?? atMs) - phase.beganMs));
@@ -70,15 +75,18 @@ export class Story {
     const links = Object.keys(run.files ?? {}).sort((a, b) => Number(b === "report.html") - Number(a === "report.html"))
       .map((name) => el("a", { href: `v1/runs/${encodeURIComponent(run.id)}/artifacts/${encodeURIComponent(name)}` }, name));
     const parts = [
-      el("header", {}, el("h2", {}, run.title || run.name),
+      el("header", {}, el("h2", {}, run.title || run.name, this.named && el("small", {}, ` in ${run.namespace}`)),
         run.verdict ? el("strong", { class: `verdict ${run.verdict}` }, run.verdict) : el("strong", { class: "verdict" }, plain(run.phase ?? ""))),
+      ...(run.headline ?? []).map((text) => el("p", {}, text)),
       el("ol", { class: "phases", "aria-label": "Phases" }, ...phases),
       ...(run.reasons ?? []).map((text) => el("p", { class: "reason" }, text)),
       el("h3", {}, run.checks?.length ? "What was checked" : "What must hold"),
       el("ul", { class: "checks" }, ...checks),
     ];
     if (run.story?.length) {
-      parts.push(el("details", {}, el("summary", {}, "The run in sentences"), ...run.story.map((text) => el("p", {}, text))));
+      const offset = this.loadMs !== undefined && this.loadMs !== zeroMs
+        && el("p", { class: "legend" }, `These times count from the start of the load, at ${moment(this.loadMs, zeroMs, 1)} on the timeline.`);
+      parts.push(el("details", {}, el("summary", {}, "The run in sentences"), offset, ...run.story.map((text) => el("p", {}, text))));
     }
     if (run.verdict && links.length) {
       const again = this.replays && el("a", { class: "again", href: `?run=${encodeURIComponent(run.id)}` }, "Play it again");

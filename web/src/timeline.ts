@@ -4,15 +4,16 @@ import { Chart, latency, throughput } from "./charts.ts";
 import type { Band } from "./charts.ts";
 import { whenColoursChange } from "./colours.ts";
 import { TICK_MS } from "./contract.ts";
-import type { System } from "./contract.ts";
+import type { Fault, System } from "./contract.ts";
 import { tell } from "./faults.ts";
 import { el, rem, say, set, show } from "./dom.ts";
 import { laneKey } from "./history.ts";
 import type { History } from "./history.ts";
 import { drawLanes, ended, heightOf } from "./lanes.ts";
-import type { Rows } from "./lanes.ts";
+import type { Lane, Rows } from "./lanes.ts";
+import { located, spansNamespaces } from "./namespaces.ts";
 import type { Player } from "./player.ts";
-import { currentRun, hasTerms } from "./state.ts";
+import { currentRun, hasTerms, isSharded, leadership } from "./state.ts";
 import { count, moment } from "./words.ts";
 
 const SPEEDS = [0.1, 0.25, 0.5, 1, 2, 5, 10];
@@ -70,7 +71,7 @@ export class Timeline {
       el("p", { class: "legend" }, el("b", {}, "Operations per second"), key("ok", "done"), key("fail", "failed"),
         key("info", "unknown")),
       this.#rates.root,
-      el("p", { class: "legend" }, el("b", {}, "Latency in ms"), key("p50", "median"), key("p99", "99 of 100 are faster")),
+      el("p", { class: "legend" }, el("b", {}, "Latency in ms"), key("p50", "median"), key("p99", "99th percentile")),
       this.#latency.root, this.#cursor, this.#hover, this.#tip,
     );
     this.root = el(
@@ -117,7 +118,8 @@ export class Timeline {
     const [fromMs, toMs] = [player.fromMs, player.fromMs + player.widthMs];
     const endMs = Math.min(this.endMs() - (player.live ? LATE_MS : 0), toMs);
     const rows = this.#rows(fromMs, toMs, this.endMs());
-    this.#gutter = gutterOf(width, unit);
+    const qualified = rows.lanes.some((lane) => lane.name.includes("/"));
+    this.#gutter = Math.round(gutterOf(width, unit) * (qualified ? 1.5 : 1));
     const measures = { width, gutter: this.#gutter, row: Math.round(unit * 1.4) };
     const height = heightOf(rows, measures);
     const ratio = devicePixelRatio;
@@ -165,25 +167,38 @@ export class Timeline {
     const all = [...history.systems.values()].filter(({ id }) => history.latest.systems.has(id) || this.#seen(id, fromMs, toMs));
     this.#offer(all);
     const systems = all.filter((one) => !this.#only || one.id === this.#only);
-    // Of others the locks are shown.
-    const names = systems.filter(({ id }) => !history.locks.has(id)).flatMap((system) => (system.members ?? []).map((member) => member.name));
-    const twice = new Set(names.filter((name, index) => names.indexOf(name) !== index));
-    const lanes = systems.flatMap((system) => {
-      const locks = history.locks.get(system.id)?.map((lock) => ({ name: lock, key: `lock ${lock}` }));
-      const members = (system.members ?? []).map(({ name }) => ({
-        name: twice.has(name) ? `${system.namespace}/${name}` : name, key: name,
-      }));
-      return (locks ?? members).map(({ name, key }) => ({
-        name, system: system.id, member: key, spans: history.lanes.get(laneKey(system.id, key)) ?? [],
-      }));
-    });
+    const lanes = systems.flatMap((system) => this.#lanes(system));
     const ids = new Set(systems.map((one) => one.id));
     return {
-      fromMs, toMs, endMs, lanes,
+      fromMs, toMs, endMs, lanes, label: (fault) => this.#label(fault),
       phases: currentRun(history.latest)?.phases ?? [],
       faults: [...history.faults.values()].filter((one) => !this.#only || !one.system || ids.has(one.system)),
-      marks: history.marks.filter((one) => one.atMs >= fromMs && one.atMs <= toMs),
+      marks: history.marks.filter((one) => one.atMs >= fromMs && one.atMs <= toMs && (!this.#only || !history.systems.has(one.of ?? "") || one.of === this.#only)),
     };
+  }
+
+  /** One for each member or, where there are locks, for each lock, with another for its overlaps. */
+  #lanes(system: System): Lane[] {
+    const { history } = this;
+    const prefix = this.#named ? `${system.namespace}/` : "";
+    const lane = (name: string, key: string): Lane =>
+      ({ name: prefix + name, system: system.id, member: key, spans: history.lanes.get(laneKey(system.id, key)) ?? [] });
+    const locks = history.locks.get(system.id);
+    const leads = isSharded(system) ? "leads the directory" : undefined;
+    if (!locks) return (system.members ?? []).map(({ name }) => ({ ...lane(name, name), leads }));
+    return locks.flatMap((lock) => {
+      const overlaps = history.overlaps.filter((one) => one.system === system.id && one.lock === lock);
+      const own = lane(lock, `lock ${lock}`);
+      return overlaps.length ? [own, { ...own, name: "two holders", spans: [], overlaps }] : [own];
+    });
+  }
+
+  get #named(): boolean {
+    return spansNamespaces(this.history.systems.values());
+  }
+
+  #label(fault: Fault): string {
+    return located(tell(fault, this.history.systems.get(fault.system ?? "")), fault.system ?? fault.id, this.#named);
   }
 
   #seen(system: string, fromMs: number, toMs: number): boolean {
@@ -199,7 +214,7 @@ export class Timeline {
     if (!systems.some((one) => one.id === this.#only)) this.#only = undefined;
     show(this.#choice, systems.map((one) => one.id).join(), () => [
       el("option", { value: "" }, "All systems"),
-      ...systems.map((one) => el("option", { value: one.id, selected: one.id === this.#only }, `${one.name} (${one.kind})`)),
+      ...systems.map((one) => el("option", { value: one.id, selected: one.id === this.#only }, `${one.namespace}/${one.name} (${one.kind})`)),
     ]);
   }
 
@@ -287,16 +302,14 @@ export class Timeline {
       (one) => (one.beganMs ?? 0) <= ms && ended(one, this.endMs()) >= ms,
     );
     const led = [...this.history.stateAt(ms).systems.values()].filter(hasTerms);
-    const leaders = led.map((system) =>
-      system.leader ? `${system.leader} leads${system.term === undefined ? "" : `, term ${system.term}`}` : `${system.name}: no leader`,
-    );
+    const leaders = led.map((system) => located(system.leader ? leadership(system) : `${system.name}: ${leadership(system)}`, system.id, this.#named));
     const p99 = rates.p99[0];
     this.#tip.replaceChildren(
       el("b", {}, moment(ms, this.zeroMs(), 1)),
       ...leaders.slice(0, 3).map((text) => el("div", {}, text)),
       el("div", {}, `${count(rates.ok[0] ?? 0)} ops/s, ${count((rates.fail[0] ?? 0) + (rates.info[0] ?? 0))} errors/s${p99 ? `, p99 ${count(p99)} ms` : ""}`),
-      ...faults.map((fault) => el("div", { class: "bad" }, tell(fault))),
-      ...marks.map((mark) => el("div", { class: mark.weight === "alarm" ? "bad" : "" }, mark.message)),
+      ...faults.map((fault) => el("div", { class: "bad" }, this.#label(fault))),
+      ...marks.map((mark) => el("div", { class: mark.weight === "alarm" ? "bad" : "" }, located(mark.message, mark.of, this.#named))),
     );
     const wide = this.#tip.offsetWidth;
     const shift = x + wide + 24 > width ? x - wide - 12 : x + 12;

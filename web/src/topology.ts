@@ -1,13 +1,15 @@
 /** One system as a picture: who leads, who hears whom, what was done to whom. */
 
-import type { Change, Fault, Load, LogEnds, Member, System } from "./contract.ts";
+import type { Change, Fault, Hold, Load, LogEnds, Member, System } from "./contract.ts";
 import { Dots } from "./dots.ts";
 import { rem, say, set, svg } from "./dom.ts";
+import { strikes } from "./faults.ts";
 import { isCandidate, isLeader } from "./history.ts";
 import { end, Lag } from "./lag.ts";
+import { namespaceOf } from "./namespaces.ts";
 import { plan, rows, towards, troubled, way } from "./ring.ts";
 import type { Plan, Point } from "./ring.ts";
-import { clashes, standing } from "./state.ts";
+import { clashes, isSharded, standing } from "./state.ts";
 import type { State } from "./state.ts";
 import { count, plain } from "./words.ts";
 
@@ -56,7 +58,7 @@ export class Topology {
   #shown: [State, number] | undefined;
   /** Clients talk to all members, not to one that leads. */
   #shared = false;
-  #clashes: string[] = [];
+  #clashes: Hold[] = [];
   #turn = 0;
   readonly #lag = new Lag();
   #behind = new Map<string, number>();
@@ -82,9 +84,8 @@ export class Topology {
     this.#shared = state.spreads.has(this.id) || system.leader === undefined;
     this.#place();
     // A lock's servers may be a system of their own: what is done to the one is done to the other.
-    const namespace = (id = ""): string | undefined => id.split("/")[1];
-    const faults = standing(state).filter((fault) => namespace(fault.system) === namespace(this.id));
-    this.#clashes = clashes(state, this.id, atMs);
+    const faults = standing(state).filter((fault) => namespaceOf(fault.system) === namespaceOf(this.id));
+    this.#clashes = clashes(state, this.id, atMs).flatMap((one) => one.holders);
     this.#behind = this.#lag.behind(state, system, atMs);
     // A load's pods stand as one, unless they are members.
     const stands = new Map(this.#loads.flatMap((load) => (load.pods ?? []).map((pod) => [pod, load.id])));
@@ -93,7 +94,7 @@ export class Topology {
       const edge = way(system.leader ?? "", name);
       if (!this.#trouble.has(edge)) this.#trouble.set(edge, "slow");
     }
-    for (const member of system.members ?? []) this.#member(member, faults, state);
+    for (const member of system.members ?? []) this.#member(member, faults, state, atMs);
     for (const load of this.#loads) {
       const drawn = this.#clients.get(load.id);
       const slice = state.slices.get(load.id);
@@ -233,24 +234,25 @@ export class Topology {
     return { group, rate, users };
   }
 
-  #member(member: Member, faults: readonly Fault[], state: State): void {
+  #member(member: Member, faults: readonly Fault[], state: State, atMs: number): void {
     const drawn = this.#members.get(member.name);
     if (!drawn) return;
     const { role, term, reachable } = member;
     const leads = isLeader(role);
     const stale = leads && this.#system?.leader !== undefined && this.#system.leader !== member.name;
-    const made = faults.find((fault) => fault.makes && fault.members?.includes(member.name))?.makes;
+    const made = faults.find((fault) => fault.makes && strikes(fault, member.name, atMs))?.makes;
     const ends = state.logs.get(this.id)?.[member.name];
     const entries = end(ends);
     const behind = this.#behind.get(member.name);
     this.#drawTail(drawn.tail, ends, behind ?? 0);
     const locks = state.holds.get(this.id)?.holds ?? [];
-    const held = locks.find((one) => one.member === member.name);
-    const clash = held && this.#clashes.includes(held.lock);
+    const clash = this.#clashes.find((one) => one.member === member.name);
+    const held = locks.find((one) => one.member === member.name) ?? clash;
+    const does = isSharded(this.#system) ? (leads ? "directs moves" : "node") : role && plain(role);
     const kind = held ? (clash ? "holds clash" : "holds") : !reachable ? "away" : stale ? "stale" : leads ? "leader" : isCandidate(role) ? "candidate" : "";
     set(drawn.group, "class", `member ${kind}${made ? " struck" : ""}`);
     say(drawn.term, held ? String(held.token ?? "✓") : term === undefined ? "" : String(term));
-    const what = held ? `holds ${held.lock}` : this.#parted && reachable ? "" : !reachable ? "no answer" : stale ? "believes it leads" : role ? plain(role) : member.ready ? "ready" : "";
+    const what = held ? `holds ${held.lock}` : this.#parted && reachable ? "" : !reachable ? "no answer" : stale ? "believes it leads" : does || (member.ready ? "ready" : "");
     const far = behind ? `${count(behind)} behind` : entries === undefined ? "" : `#${entries}`;
     say(drawn.role, [made ?? what, far].filter(Boolean).join(" · "));
     const told = [what, made, term === undefined ? "" : `term ${term}`, entries === undefined ? "" : `log up to ${entries}`];

@@ -4,6 +4,7 @@ import { SystemCard } from "./card.ts";
 import type { Change } from "./contract.ts";
 import { el, set } from "./dom.ts";
 import { History } from "./history.ts";
+import { spansNamespaces } from "./namespaces.ts";
 import { Player } from "./player.ts";
 import { currentRun } from "./state.ts";
 import type { State } from "./state.ts";
@@ -52,14 +53,15 @@ export class View {
   play(changes: readonly Change[]): void {
     this.take(changes);
     // The run's own words count from when the load began.
-    const load = changes.find((change) => change.type === "load");
-    if (load) this.timeline.zeroMs = () => load.atMs;
+    const { loadMs } = this.story;
+    if (loadMs) this.timeline.zeroMs = () => loadMs;
     this.player.fit(this.history.firstMs, this.endMs);
     this.player.atMs = this.#shownMs = this.history.firstMs;
   }
 
   take(changes: readonly Change[]): void {
     for (const change of changes) this.history.take(change);
+    this.story.loadMs = changes.find((change) => change.type === "load")?.atMs;
   }
 
   /** Of what there is to see: while a run is judged, nothing happens any more. */
@@ -111,6 +113,7 @@ export class View {
       }
       card.update(state, this.player.atMs);
     }
+    this.story.named = spansNamespaces(this.history.systems.values());
     this.story.update(state, this.history.marks, this.player.atMs, this.timeline.zeroMs());
     this.drawn(state);
   }

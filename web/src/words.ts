@@ -11,13 +11,10 @@ export function span(ms: number): string {
   return `${Math.floor(ms / 60_000)}:${String(Math.floor(ms / 1000) % 60).padStart(2, "0")}`;
 }
 
-/** The time of day, or with `zeroMs` since then. */
+/** The time of day or, with `zeroMs`, the seconds since then, as the run's sentences write them. */
 export function moment(ms: number, zeroMs: number, digits = 0): string {
-  const tenths = digits ? `.${Math.floor((((ms - zeroMs) % 1000) + 1000) % 1000 / 100)}` : "";
-  if (!zeroMs) return new Date(ms).toTimeString().slice(0, 8) + tenths;
-  const s = Math.floor((ms - zeroMs) / 1000);
-  const sign = s < 0 ? "-" : "";
-  return `${sign}${Math.floor(Math.abs(s) / 60)}:${String(Math.abs(s) % 60).padStart(2, "0")}${tenths}`;
+  if (zeroMs) return `${Number(((ms - zeroMs) / 1000).toFixed(digits)).toFixed(digits)} s`;
+  return new Date(ms).toTimeString().slice(0, 8) + (digits ? `.${Math.floor((ms % 1000) / 100)}` : "");
 }
 
 /** `preCandidate` as `pre-candidate`, `LeaderElected` as `leader elected`. */

@@ -71,7 +71,7 @@ test("an hour is kept", () => {
   assert.ok(history.marks.length < 3800);
 });
 
-test("two who believe to hold a lock stand together in its lane", () => {
+test("the holders of a lock are named in its lane", () => {
   const id = "LockComparison/lab/locks";
   const hold = (member, client) => ({ lock: "redis", member: `locks-redis-${member}`, client });
   const history = told([
@@ -104,13 +104,25 @@ test("what is gone stays on the time axis", () => {
   assert.deepEqual([...history.systems.keys(), ...history.loads.keys()], []);
 });
 
-test("a lock changes hands without an alarm, and two holders that stay are one", () => {
-  const holds = (atMs, ...members) => ({ type: "holds", id: "s", atMs, holds: members.map((member) => ({ lock: "l", member, client: 0 })) });
-  const handed = [holds(1000, "a"), holds(1100, "a", "b"), holds(1300, "b")].reduce(apply, EMPTY);
-  assert.deepEqual(clashes(handed, "s", 9000), []);
-  const both = [holds(1000, "a"), holds(1100, "a", "b"), holds(1500, "a", "b", "c")].reduce(apply, EMPTY);
-  assert.deepEqual(clashes(both, "s", 1600), []);
-  assert.deepEqual(clashes(both, "s", 1700), ["l"]);
+const hold = (member) => ({ lock: "l", member, client: 0 });
+const guard = (atMs, event) => ({ type: "mark", of: "s", member: "guard", atMs, event, clash: { id: "l b a", lock: "l", holders: [hold("a"), hold("b")] } });
+
+test("samples never make a clash", () => {
+  const history = told([1000, 5000].map((atMs) => ({ type: "holds", id: "s", atMs, holds: [hold("a"), hold("b")] })));
+  assert.deepEqual([clashes(history.latest, "s", 9000), history.overlaps], [[], []]);
+});
+
+test("a clash lasts as long as the guard says, however short, and has both holders", () => {
+  const history = told([{ type: "tick", atMs: 1 }, guard(1000, "Overlap"), guard(1020, "OverlapEnded"), { type: "tick", atMs: 9000 }]);
+  assert.deepEqual(history.overlaps.map((one) => [one.fromMs, one.toMs]), [[1000, 1020]]);
+  const holders = (ms, system = "s") => clashes(history.stateAt(ms), system, ms).flatMap((one) => one.holders.map((each) => each.member));
+  assert.deepEqual([holders(999), holders(1010), holders(1010, "other"), holders(2000)], [[], ["a", "b"], [], []]);
+});
+
+test("a clash does not outlive its guard", () => {
+  for (const end of [{ ...guard(2000, "Started"), clash: undefined }, { type: "gone", id: "s", atMs: 2000 }]) {
+    assert.equal(told([guard(1000, "Overlap"), end]).overlaps[0].toMs, 2000);
+  }
 });
 
 test("a lab that is told anew keeps what was, and ends what is not there any more", () => {

@@ -40,7 +40,9 @@ def guarded(urls: tuple[str, ...]) -> Middleware:
                 "set FAULTLAB_PAGES_URL to the address that you use\n"
             )
         if request.method not in SAFE_METHODS and not _from_own_page(request):
-            raise web.HTTPForbidden(text="requests that change something are only taken from the same site\n")
+            raise web.HTTPForbidden(
+                text="requests that change something are only accepted from the same site\n"
+            )
         return await handler(request)
 
     return guard

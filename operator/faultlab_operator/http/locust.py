@@ -199,7 +199,7 @@ def _list(running: list[Mapping[str, Any]], pages_url: str) -> str:
     shown = (
         f"<p>Each has Locust&rsquo;s own page:</p><ul>{items}</ul>"
         if running
-        else "<p>No load runs now. A scenario starts one, and so does a LoadTest:</p>"
+        else "<p>No load is running. A scenario starts one, and so does a LoadTest:</p>"
         f"<pre>faultlab scenarios show {EXAMPLE} | kubectl apply -f -</pre>"
     )
     return f'<div class="top"><h1>Loads</h1>{home}</div><section data-live>{shown}</section>'

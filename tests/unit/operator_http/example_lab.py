@@ -115,6 +115,7 @@ class ExampleLab:
         deeds = [
             {"name": "pause", "title": "Pause", "on": "member"},
             {"name": "cut", "title": "Cut", "on": "edge"},
+            {"name": "heal", "title": "Heal faults", "on": "lab"},
         ]
         return web.json_response({"deeds": deeds})
 

@@ -250,3 +250,17 @@ async def test_heal_all_asks_it_of_each_fault_that_stands(
     said = await done(page, deed="heal")
     assert [each[:3] for each in kube.patched] == [("ClockFault", "lab", "stands")]
     assert said.yaml == "# kubectl annotate clockfault stands -n lab faultlab.dev/heal=now\n"
+
+
+@pytest.mark.parametrize(
+    ("scope", "healed"),
+    [({"namespace": "a"}, ["a"]), ({"faults": ["ClockFault/b/jump"]}, ["b"]), ({"faults": []}, [])],
+)
+async def test_healing_leaves_other_faults_alone(
+    page: aiohttp.ClientSession, kube: FakeKube, lab: Lab, scope: dict[str, Any], healed: list[str]
+) -> None:
+    for namespace in ("a", "b"):
+        metadata = {"name": "jump", "namespace": namespace, "uid": namespace, "resourceVersion": "1"}
+        lab.cache.put({"kind": "ClockFault", "metadata": metadata, "spec": {}})
+    await done(page, deed="heal", **scope)
+    assert [each[1] for each in kube.patched] == healed

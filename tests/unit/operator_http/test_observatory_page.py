@@ -3,6 +3,7 @@
 `web/` holds its sources and the tests of what it reckons.
 """
 
+import json
 import re
 from collections.abc import AsyncIterator
 
@@ -111,3 +112,32 @@ async def test_two_runs_are_chosen_and_compared_on_one_axis(lab: ExampleLab, chr
     leaders = "[...document.querySelectorAll('.status')].map(each => each.innerText).join()"
     await chromium.until(f"{leaders} === 'demo-2 leads in term 2,demo-2 leads in term 2'")
     assert chromium.complaints == []
+
+
+@pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
+async def test_one_namespace_is_chosen_and_only_its_faults_are_healed(
+    lab: ExampleLab, chromium: Browser
+) -> None:
+    own = lab.fault["id"].split("/")[1]
+    twins = json.loads(re.sub(rf'(?<=[/"]){own}(?=[/"])', "other", json.dumps(lab.changes[1:])))
+    lab.changes[1:] = [each for pair in zip(lab.changes[1:], twins, strict=True) for each in pair]
+    lab.until_ms = lab.fault["endsMs"] - 1
+    await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/#token=secret")
+    for namespace in (own, "other"):
+        await chromium.until(f"document.body.innerText.includes('{namespace}: demo-2 was elected')")
+
+    chromium.loaded.clear()
+    choose = "s => { s.value = 'other'; s.dispatchEvent(new Event('change')) }"
+    await chromium.run(f"({choose})(document.querySelector('.top select'))")
+    await chromium.loaded.wait()
+    await chromium.until(
+        "!!document.querySelector('.faults li') && !!document.querySelector('.top .tools *')"
+    )
+    assert await chromium.run("document.querySelectorAll('.system').length") == 1
+    await chromium.run("document.querySelector('.top .tools button').click()")
+    await chromium.run("document.querySelector('button.deed').click()")
+    await chromium.until("document.querySelector('.panel pre').innerText === 'kind: Example'")
+    assert lab.orders[0]["faults"] == [lab.fault["id"].replace(f"/{own}/", "/other/")]
+
+    await chromium.run(SEEK % (lab.fault["beganMs"] + lab.by_ms))
+    await chromium.until("document.querySelector('.stream').innerText.startsWith('Paused at')")

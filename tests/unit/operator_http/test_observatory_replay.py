@@ -26,7 +26,7 @@ from faultlab.history.events import Event, write_events
 from faultlab_operator.http.observatory.operations import ticks
 from faultlab_operator.http.observatory.replay import replay
 from faultlab_operator.scenario.errors import RecordError
-from faultlab_operator.scenario.record import EVENTS_FILE, HISTORY_FILE, RunRecord, write_record
+from faultlab_operator.scenario.record import EVENTS_FILE, HISTORY_FILE, RunRecord, read_record, write_record
 from faultlab_operator.systems import SYSTEMS
 
 EXAMPLES = sorted(Path(__file__).parent.glob("observatory-example*.json"))
@@ -162,13 +162,13 @@ def test_whoever_acquired_a_lock_holds_it_until_it_is_released(tmp_path: Path) -
     write_events(
         path,
         [
-            event(1, "invoke", 0, "acquire"), event(1, "ok", 10, "acquire", ["a-1", 33]),
-            event(1, "invoke", 300, "release", ["a-1", 33]), event(1, "ok", 301, "release", ["a-1", 33]),
+            event(1, "invoke", 0, "acquire"), event(1, "ok", 10, "acquire", ["p/1-7", 33]),
+            event(1, "invoke", 300, "release", ["p/1-7", 33]), event(1, "ok", 601, "release", ["p/1-7", 33]),
             event(1, "invoke", 700, "acquire"),
         ],
     )  # fmt: skip
     found = [each for each in ticks(path, 1000, "load", "locks") if isinstance(each, Holds)]
-    assert found == [Holds(1250, "locks", (Hold("k", "pod", 1, 33),)), Holds(1500, "locks")]
+    assert found == [Holds(1010, "locks", (Hold("k", "pod", 1, 33),)), Holds(1300, "locks")]
 
 
 def test_members_that_tell_nothing_were_there_when_the_load_began(directory: Path) -> None:
@@ -205,3 +205,21 @@ def test_the_examples_are_what_the_documents_say(example: Path) -> None:
     text = example.read_bytes()
     again = msgspec.json.encode(msgspec.json.decode(text, type=Replay))
     assert msgspec.json.decode(again) == msgspec.json.decode(text)
+
+
+def test_the_term_of_a_shard_is_not_that_of_its_node(directory: Path) -> None:
+    before = of_type(replay(directory).changes, System)
+    with (directory / EVENTS_FILE).open("ab") as file:
+        file.write(msgspec.json.encode(member(99, 3, "demo-2", "ShardLed", term=77, detail="1")) + b"\n")
+    assert of_type(replay(directory).changes, System) == before
+
+
+def test_a_pause_before_a_write_begins_when_it_reaches_its_member(directory: Path) -> None:
+    record = read_record(directory)
+    fault = msgspec.structs.replace(
+        record.faults[0], when="beforeWrite", began_at=at(3), onsets={"demo-0": at(3)}
+    )
+    write_record(directory, msgspec.structs.replace(record, faults=(fault,)))
+    shown = of_type(replay(directory).changes, Fault)[0]
+    assert shown.began_ms == BEGAN_MS + 3000
+    assert [(each.member, each.began_ms) for each in shown.onsets or ()] == [("demo-0", shown.began_ms)]

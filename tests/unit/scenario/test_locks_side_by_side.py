@@ -6,9 +6,12 @@ from typing import Any
 import msgspec
 import pytest
 
+from faultlab.contract.observatory import Mark
 from faultlab.contract.run import PhaseRecord, VerdictDocument
 from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
+from faultlab_operator.http.observatory.proofs import proofs_of
+from faultlab_operator.http.observatory.replay import replay
 from faultlab_operator.scenario.expectations import objections
 from faultlab_operator.scenario.judge import judge_directory
 from faultlab_operator.scenario.manifests import fault_manifest
@@ -102,22 +105,23 @@ def test_what_breaks_as_expected_at_one_backend_excuses_no_other(tmp_path: Path)
     assert "redis" not in verdict.reasons[0]
 
 
-@pytest.mark.parametrize(("back_ms", "share"), [(4000, 100), (None, 40)])
-def test_a_lock_is_to_be_had_while_its_holder_works_and_gives_it_back(
-    tmp_path: Path, back_ms: int | None, share: int
-) -> None:
-    """None: the holder's lease was over before it came back."""
+def test_the_proof_of_two_holders_shows_only_the_two_that_clash(tmp_path: Path) -> None:
     locks = Locks()
-    locks.hold("redis", "long", None, 1000, 4000)
-    if back_ms is None:
-        invoked, ended = (
-            event for event in locks.run.history if event.f == "release" and event.time >= 4000 * MS
-        )
-        locks.run.history[locks.run.history.index(ended)] = msgspec.structs.replace(ended, time=invoked.time)
-    locks.hold("redis", "next", None, 4010, 5000)
-    verdict = locks.judged(tmp_path, {"check": "mutualExclusion"})
-    (told,) = (part for part in verdict.parts if part.name == "redis")
-    assert told.happened.startswith(f"5 holds, to be had {share}% of the time")
+    locks.hold("redis", "holder/0-1", None, 400, 6000)
+    for turn in range(30):
+        locks.hold("redis", f"clients/1-{turn}", None, 500 + 100 * turn, 551 + 100 * turn)
+        locks.guard_says("Overlap", 503 + 100 * turn, f"redis clients/1-{turn} holder/0-1")
+    verdict = locks.judged(tmp_path, {"anomaly": "mutualExclusionViolated", "of": "redis"})
+    (proof,) = proofs_of(verdict.checks, 0)
+    bars = [(each.member, each.from_ms, each.to_ms) for each in proof.operations]
+    assert bars == [("holder", 401, 6000), ("clients", 501, 551)]
+    assert proof.why.endswith("Both relied on it for 50 ms.")
+    assert len(verdict.checks[0].evidence["window"]) <= 4
+    # This guard reports no ends, like those of earlier releases, so the replay takes them from the history.
+    began, ended, *_ = (each for each in replay(tmp_path).changes if isinstance(each, Mark) and each.clash)
+    assert (began.event, ended.event, ended.at_ms - began.at_ms) == ("Overlap", "OverlapEnded", 48)
+    assert began.clash is not None
+    assert [each.member for each in began.clash.holders] == ["holder", "clients"]
 
 
 def test_two_judges_that_differ_prove_nothing(tmp_path: Path) -> None:
@@ -144,8 +148,8 @@ def test_a_late_write_is_refused_where_there_are_tokens(
     assert results(verdict)[f"staleWritesRefused of {lock}"] == result
     assert verdict.verdict == result.title()
     (told,) = (part for part in verdict.parts if part.name == lock)
-    assert told.happened.startswith(f"5 holds, 1 late write {'taken' if taken else 'refused'}")
-    assert any("The write of the first came at 0.7 s" in sentence for sentence in verdict.story)
+    assert told.happened.startswith(f"5 holds, 1 late write {'accepted' if taken else 'refused'}")
+    assert any("at 0.7 s a late write" in sentence for sentence in verdict.story)
     assert told.why in (tmp_path / "report.html").read_text()
 
 

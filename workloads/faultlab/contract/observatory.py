@@ -124,6 +124,13 @@ class Edge(_Document, frozen=True):
     state: Literal["cut", "slow"] = always("cut")
 
 
+class Onset(_Document, frozen=True):
+    """When a fault began to act on one member."""
+
+    member: str
+    began_ms: int
+
+
 FaultPhase: TypeAlias = Literal["waiting", "standing", "healing", "over", "refused"]
 """`healing`: its time is over, and it is being measured whether anything is left of it."""
 
@@ -156,6 +163,8 @@ class Fault(_Document, frozen=True, tag="fault", tag_field="type"):
     run: str | None = None
     """The id of the run that it belongs to."""
     message: str = ""
+    onsets: tuple[Onset, ...] | None = None
+    """Only of a fault that waits until each member is about to write: whom it has reached, and when."""
 
 
 class PhaseSpan(_Document, frozen=True):
@@ -201,6 +210,8 @@ class Run(_Document, frozen=True, tag="run", tag_field="type"):
     """Ids."""
     files: dict[str, int] = {}
     """By name, with their size in bytes, or 0 where that is not known; at `v1/runs/ID/artifacts/NAME`."""
+    headline: tuple[str, ...] = ()
+    """The sentences to read first."""
 
 
 class NodeLoad(_Document, frozen=True):
@@ -270,7 +281,7 @@ class Spread(_Document, frozen=True, tag="spread", tag_field="type"):
 
 
 class Hold(_Document, frozen=True):
-    """Somebody believes to hold a lock. Two with the same `lock` at once: at least one is wrong."""
+    """A client holds a lock, and its lease is valid."""
 
     lock: str
     member: str
@@ -281,12 +292,21 @@ class Hold(_Document, frozen=True):
 
 
 class Holds(_Document, frozen=True, tag="holds", tag_field="type"):
-    """Who believes to hold which lock of a system, several times a second."""
+    """Who holds which lock of a system: live, a sample several times a second. See also `Clash`."""
 
     at_ms: int
     id: str
     """The system's."""
     holds: tuple[Hold, ...] = ()
+
+
+class Clash(_Document, frozen=True):
+    """Two holders of one lock, from a mark `Overlap` until the mark `OverlapEnded` with the same `id`."""
+
+    id: str
+    lock: str
+    holders: tuple[Hold, ...]
+    """In the order in which they entered."""
 
 
 class Slice(_Document, frozen=True):
@@ -341,6 +361,9 @@ class Mark(_Document, frozen=True, tag="mark", tag_field="type"):
     member: str | None = None
     term: int | None = None
     leader: str | None = None
+    clash: Clash | None = None
+    namespace: str | None = None
+    """Set by `faultlab events`; in the stream it follows from `of`."""
 
 
 class Gone(_Document, frozen=True, tag="gone", tag_field="type"):
@@ -430,6 +453,10 @@ class Order(_Document, frozen=True, forbid_unknown_fields=True):
     """How long a fault stands."""
     preview: bool = False
     """Only answer with the manifests, and do nothing."""
+    namespace: str | None = None
+    """Where to run a scenario, or whose faults to heal. Without it `heal` covers all namespaces."""
+    faults: tuple[str, ...] | None = None
+    """Heal only the faults with these ids."""
 
 
 class Answer(_Document, frozen=True):

@@ -56,6 +56,8 @@ class Proof(_Document, frozen=True):
     """How many more operations are as guilty as these."""
     events: tuple[Mark, ...] = ()
     """Of members that contradict each other."""
+    holds: bool = False
+    """`operations` are holds of a lock: each lasts for the whole of its time."""
 
 
 class Proofs(_Document, frozen=True):

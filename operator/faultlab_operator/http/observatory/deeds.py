@@ -19,6 +19,8 @@ from aiohttp import web
 
 from faultlab.contract.labels import CHAOS
 from faultlab.contract.observatory import TOKEN_HEADER, Deed, Deeds, Done, Order, page_token
+from faultlab_kube.errors import InputError
+from faultlab_kube.parsing import parse_value
 from faultlab_operator.api import API_VERSION
 from faultlab_operator.core import Key, Services
 from faultlab_operator.core.cache import Object
@@ -37,7 +39,7 @@ WAITS_S: Final = 5.0
 LONGEST_ORDER: Final = 16 * 1024
 """Bytes."""
 RUN: Final = Deed("run", "Run a scenario", "scenario")
-HEAL: Final = Deed("heal", "Heal all", "lab")
+HEAL: Final = Deed("heal", "Heal faults", "lab")
 READ: Final = Deed("read", "Read", "key")
 WRITE: Final = Deed("write", "Write", "key")
 
@@ -105,7 +107,7 @@ class DeedsDoor:
 
     async def _carry_out(self, order: Order) -> Done:
         if order.deed == HEAL.name:
-            return await self._heal(order.preview)
+            return await self._heal(order)
         if order.deed == RUN.name:
             return await self._run(order)
         if order.deed in (READ.name, WRITE.name):
@@ -185,12 +187,17 @@ class DeedsDoor:
         answer = await answer_of(self._services.http, speaks, where, request)
         return Done("", command=command, answer=answer)
 
-    async def _heal(self, preview: bool) -> Done:
-        """Ends all faults before their time, as their annotation asks for it."""
+    async def _heal(self, order: Order) -> Done:
+        """Ends the faults that the order covers early, by their annotation."""
         standing = [
-            key_of(obj) for kind in FAULTS for obj in self._services.cache.list(kind) if not is_finished(obj)
+            key
+            for kind in FAULTS
+            for obj in self._services.cache.list(kind)
+            if not is_finished(obj)
+            and order.namespace in (None, (key := key_of(obj)).namespace)
+            and (order.faults is None or id_of(key) in order.faults)
         ]
-        if not preview:
+        if not order.preview:
             healing = {"metadata": {"annotations": {HEAL_NOW: "now"}}}
             for key in standing:
                 await self._services.kube.patch(*key, healing)
@@ -198,7 +205,7 @@ class DeedsDoor:
             f"# kubectl annotate {key.kind.lower()} {key.name} -n {key.namespace} {HEAL_NOW}=now\n"
             for key in standing
         ]
-        return Done("".join(lines) or "# nothing stands\n", tuple(map(id_of, standing)))
+        return Done("".join(lines) or "# no fault is active\n", tuple(map(id_of, standing)))
 
     async def _run(self, order: Order) -> Done:
         if order.scenario is None or order.scenario not in await asyncio.to_thread(self._library):
@@ -208,8 +215,11 @@ class DeedsDoor:
         folder = self._services.settings.scenarios_dir
         assert folder is not None  # or the library would be empty
         text = await asyncio.to_thread((folder / f"{order.scenario}.yaml").read_text, "utf-8")
-        manifest: Manifest = yaml.safe_load(text)
-        manifest["metadata"].setdefault("namespace", self._namespace())
+        try:
+            manifest: Manifest = parse_value(text, f"{order.scenario}.yaml")
+        except InputError as error:
+            raise web.HTTPUnprocessableEntity(text=f"{error}\n") from error
+        manifest["metadata"].setdefault("namespace", self._namespace(order.namespace))
         if order.preview:
             return Done(text)
         await self._make_room(key_of(manifest))
@@ -235,8 +245,8 @@ class DeedsDoor:
         folder = self._services.settings.scenarios_dir
         return sorted(file.stem for file in folder.glob("*.yaml")) if folder is not None else []
 
-    def _namespace(self) -> str:
-        """The first in which faults are allowed, of those that are served."""
+    def _namespace(self, wanted: str | None) -> str:
+        """Of the served namespaces that allow faults: the wanted one, or else the first."""
         served = self._services.settings.watch_namespaces
         allowed = [
             name
@@ -247,7 +257,11 @@ class DeedsDoor:
             raise web.HTTPUnprocessableEntity(
                 text=f"faults are allowed in no namespace: kubectl label namespace NAME {CHAOS}=enabled\n"
             )
-        return str(allowed[0])
+        if wanted is not None and wanted not in allowed:
+            raise web.HTTPUnprocessableEntity(
+                text=f"faults are not allowed in {wanted[:63]!r}: choose one of {', '.join(allowed)}\n"
+            )
+        return wanted or str(allowed[0])
 
 
 def _first_sentence(file: Path) -> str:

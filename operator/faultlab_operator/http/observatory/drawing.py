@@ -112,7 +112,7 @@ def meanings(expect: Sequence[Mapping[str, Any]], checks: Iterable[str]) -> dict
 
 def expectation(each: Mapping[str, Any]) -> str:
     """One entry of a scenario's `expect` in a line."""
-    what = each.get("check") or f"{each.get('anomaly')} is found"
+    what = each.get("check") or f"anomaly {each.get('anomaly')}"
     of = f" of {each['of']}" if each.get("of") else ""
     bound = f" at most {each['atMost']}" if each.get("atMost") else ""
     return f"{what}{of}{bound}"

@@ -96,7 +96,7 @@ async def _resp(at: Where, *commands: tuple[str, ...]) -> list[Any]:
                 replies.append(reply)
         return replies
     except hiredis.ProtocolError as error:
-        raise Unanswered("it does not speak as Redis does") from error
+        raise Unanswered("it does not speak the Redis protocol") from error
     finally:
         writer.close()
         with contextlib.suppress(OSError):
@@ -140,9 +140,9 @@ async def _ask_etcd(http: aiohttp.ClientSession, at: Where, request: Request) ->
         try:
             document = msgspec.json.decode(raw[: LONGEST_ANSWER + 1])
         except msgspec.DecodeError as error:
-            raise Unanswered("it does not speak as etcd does, or says too much") from error
+            raise Unanswered("it does not speak etcd's protocol, or its answer is too long") from error
     if not isinstance(document, dict):
-        raise Unanswered("it does not speak as etcd does")
+        raise Unanswered("it does not speak etcd's protocol")
     if response.status != 200:
         return Answer(error=str(document.get("message") or document.get("error") or response.status))
     header = document.get("header") or {}

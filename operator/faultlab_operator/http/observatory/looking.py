@@ -14,6 +14,7 @@ from faultlab.contract.observatory import (
     FaultPhase,
     Holds,
     Load,
+    Onset,
     PhaseSpan,
     Run,
     Spread,
@@ -201,6 +202,11 @@ def _fault(obj: Object, phase: FaultPhase) -> Fault:
     touched = () if parsed is None or not status else sorted(FAULTS[key.kind].touches(parsed))
     selected = _condition(obj, "Selected")
     owners = [each for each in obj["metadata"].get("ownerReferences") or () if each.get("kind") == "Scenario"]
+    onsets = tuple(Onset(each["name"], unix_ms(each["beganAt"]) or 0) for each in status.get("onsets") or ())
+    waits = obj["spec"].get("when") == "beforeWrite"
+    # Such a fault begins when it reaches its first member; an earlier time would be drawn as a second band.
+    armed = waits and phase == "standing" and not onsets
+    began_at = status.get("beganAt") or status.get("injectedAt")
     return Fault(
         at_ms=0,
         id=id_of(key),
@@ -211,13 +217,14 @@ def _fault(obj: Object, phase: FaultPhase) -> Fault:
         members=tuple(status.get("cutOff") or touched),
         makes=None if parsed is None else makes_of(parsed),
         edges=tuple(Edge(each.source, each.target, "cut") for each in cut_edges(obj)),
-        began_ms=unix_ms(status.get("injectedAt")),
+        began_ms=unix_ms(None if armed else status.get("injectedAt") and began_at),
         observed_ms=unix_ms(status.get("observedAt")),
         ends_ms=unix_ms(status.get("healsAt")),
         ended_ms=unix_ms(status.get("healedAt")),
         verified_ms=unix_ms(status.get("healVerifiedAt")),
         run=owners[0]["uid"] if owners else None,
         message=status.get("message") or "",
+        onsets=onsets if waits else None,
     )
 
 

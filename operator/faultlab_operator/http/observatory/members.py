@@ -50,6 +50,8 @@ class Members:
                 if event.index is not None:
                     yield Tick(at_ms, logs={self._ids[name]: {member: LogEnds(applied=event.index)}})
                 continue
+            if event.type == "ShardLed":  # its term is the shard's, not the member's
+                continue
             before = self._views[name][member]
             self._views[name][member] = after = _after(before, event, name in led)
             if after != before:

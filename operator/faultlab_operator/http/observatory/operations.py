@@ -4,11 +4,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from faultlab.contract.locks import owner_of
 from faultlab.contract.observatory import TICK_MS, Hold, Holds, Slice, Tick
 from faultlab.history.events import Event, read_events
 from faultlab.history.operations import NEMESIS
 
 _NS_PER_MS = 1_000_000
+_MAX_HANDOVERS = 24
+"""Changes of holder per tick that a replay has at their own time; beyond that it samples, to stay small."""
 
 
 class _Counts:
@@ -17,6 +20,7 @@ class _Counts:
     def __init__(self) -> None:
         self.ended = {"ok": 0, "fail": 0, "info": 0}
         self.latencies_ms: list[float] = []
+        self.handovers = 0
 
     def slice(self) -> Slice:
         found = sorted(self.latencies_ms)
@@ -47,7 +51,11 @@ def ticks(path: Path, since_ms: int, load: str, system: str | None) -> Iterator[
             latency_ms = (event.time - due.pop(event.process)) / _NS_PER_MS
             if event.type == "ok":
                 counts.latencies_ms.append(latency_ms)
-                _hold(held, event)
+        _hold(held, event)
+        if system is not None and counts.handovers < _MAX_HANDOVERS and shown != tuple(held.values()):
+            counts.handovers += 1
+            shown = tuple(held.values())
+            yield Holds(at_ms, system, shown)
     yield Tick(end_ms, loads={load: counts.slice()})
     if system is not None and shown:
         yield Holds(end_ms, system)
@@ -60,9 +68,10 @@ def _hold(held: dict[tuple[str, str], Hold], event: Event) -> None:
         return
     where = (event.key, str(value[0]))
     if event.f == "release":
+        # From its invocation on: the next holder often gets the lock before the release is answered.
         held.pop(where, None)
-    else:
-        client = event.process if isinstance(event.process, int) else 0
+    elif event.type == "ok":
+        client = owner_of(where[1])[1]
         held[where] = Hold(event.key, event.member or "", client, value[1] if len(value) > 1 else None)
 
 

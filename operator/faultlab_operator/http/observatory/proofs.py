@@ -13,6 +13,7 @@ import msgspec
 from faultlab.checker import MODELS
 from faultlab.checker.possible import Course, course
 from faultlab.checker.values import in_json
+from faultlab.contract.locks import OVERLAP, STALE_WRITE, owner_of
 from faultlab.contract.observatory import Mark
 from faultlab.contract.proofs import Guilty, Held, Proof, Proofs
 from faultlab.contract.run import CheckRecord, VerdictDocument
@@ -21,6 +22,7 @@ from faultlab_operator.http.observatory.drawing import unix_ms
 from faultlab_operator.scenario.linearizability import MODEL, STALE_MODEL
 from faultlab_operator.scenario.record import VERDICT_FILE, read_record
 from faultlab_operator.scenario.times import NS_PER_MS
+from faultlab_operator.scenario.words import duration
 
 MOST_DRAWN: Final = 40
 """Operations or events of one proof; more cannot be told apart."""
@@ -29,6 +31,11 @@ EXAMPLES: Final = 5
 LONGEST_VALUE: Final = 24
 _MODELS: Final = {"linearizable": MODEL, "promisedReads": STALE_MODEL}
 """By the check's name; other checks are called as their model."""
+_CONTRADICTION: Final = "Members reported things that cannot both be true."
+_REPORTED: Final = {
+    OVERLAP: "The guard saw a client enter while another was inside with a valid lease.",
+    STALE_WRITE: "The guard accepted a write from an earlier holder after a later one had entered.",
+}
 
 
 def proofs(directory: Path) -> Proofs:
@@ -53,6 +60,9 @@ def proofs_of(checks: Sequence[CheckRecord], since_ms: int) -> Iterator[Proof]:
         found = check.evidence
         if not isinstance(found, Mapping):
             continue
+        if found.get("holders"):
+            yield _two_holders(check, found, since_ms)
+            continue
         if found.get("window"):
             yield _window(check, found, since_ms)
         if found.get("stale"):
@@ -60,8 +70,23 @@ def proofs_of(checks: Sequence[CheckRecord], since_ms: int) -> Iterator[Proof]:
         if found.get("gone"):
             yield _gone(check, found["gone"], found["count"], since_ms)
         if found.get("events"):
-            why = "Members told of things that cannot both be so."
+            why = _REPORTED.get(found["events"][0]["type"], _CONTRADICTION)
             yield Proof(check.name, why, events=tuple(map(_mark, found["events"][:MOST_DRAWN])))
+
+
+def _two_holders(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof:
+    holders, bars = found["holders"], []
+    for number, hold in enumerate(holders):
+        pod, client = owner_of(hold["hold"])
+        did = "held the lock until its lease ran out" if hold["expired"] else "held the lock"
+        span = _ms(hold["startNs"], since_ms), _ms(hold["endNs"], since_ms)
+        bars.append(Guilty(number, did, str(client), *span, changes=True, member=pod))
+    both_ns = min(hold["endNs"] for hold in holders) - holders[1]["startNs"]
+    why = (
+        f"{bars[1].member} got the lock {found['key']} while {bars[0].member} still held it under a valid "
+        f"lease. Both relied on it for {duration(both_ns)}."
+    )
+    return Proof(check.name, why, found["key"], tuple(bars), holds=True)
 
 
 def _window(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof:

@@ -4,6 +4,7 @@ A child of the operator, whose loop must not wait: `python -m faultlab_operator.
 writes a `Replay` to its output. Exits 2 with a message where the directory is not a run's.
 """
 
+import re
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -19,13 +20,15 @@ from faultlab.contract.observatory import (
     Lab,
     Load,
     Mark,
+    Onset,
     PhaseSpan,
     Replay,
     Run,
 )
 from faultlab.contract.run import FaultRecord, VerdictDocument
-from faultlab.history.events import HistoryError
+from faultlab.history.events import HistoryError, read_events
 from faultlab_operator.core import Key
+from faultlab_operator.http.observatory.clashes import clash_of, missing_ends
 from faultlab_operator.http.observatory.drawing import (
     expectation,
     id_of,
@@ -77,14 +80,15 @@ def replay(directory: Path, verdict: VerdictDocument | None = None) -> Replay:
     """`verdict`: one that the directory does not have yet. Raises RecordError where it is not a run's."""
     run = Recorded(directory)
     run.verdict = verdict or run.verdict
+    marks = list(_marks(run))
     changes: list[Change] = [
         *_runs(run),
         *Members(run.record, run.system_id).changes(run.events),
         *_loads(run),
         *(change for fault in run.record.faults for change in _fault(run, fault)),
-        *_marks(run),
+        *marks,
         *_lies(run),
-        *_ticks(run),
+        *_ticks(run, marks),
     ]
     lab = Lab(run.began_ms, run.record.world)
     return Replay((lab, *_last_of_each(sorted(changes, key=lambda change: change.at_ms))))
@@ -134,6 +138,7 @@ def _runs(run: Recorded) -> Iterator[Run]:
             reasons=verdict.reasons,
             checks=tuple(CheckResult(each.name, each.result, each.message) for each in verdict.checks),
             story=verdict.story,
+            headline=verdict.headline,
         )
 
 
@@ -195,10 +200,11 @@ def _fault(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
     manifest = {"kind": fault.kind, "metadata": {"name": fault.name, "namespace": "-"}, "spec": spec}
     parsed = parsed_fault(manifest)
     # Records name only those that a cut has on its side; of other faults the sentence does.
-    words = fault.does.replace(",", " ").split()
+    words = re.split(r"[\s,;:()]+", fault.does)
     touched = [
         (name, member) for name in record.members for member in record.members[name] if member in words
     ]
+    onsets = tuple(Onset(member, unix_ms(at) or 0) for member, at in fault.onsets.items())
     document = Fault(
         at_ms=run.began_ms,
         id=id_of(Key(fault.kind, record.namespace, fault.name)),
@@ -211,12 +217,13 @@ def _fault(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
         edges=tuple(Edge(each.source, each.target, "cut") for each in fault.cut_edges),
         run=run.directory.name,
         message=fault.message,
+        onsets=onsets if fault.when else None,
     )
-    began_ms = unix_ms(fault.injected_at)
+    began_ms, injected_ms = unix_ms(fault.onset), unix_ms(fault.injected_at) or 0
     if began_ms is None:
         yield document
         return
-    ends_ms = None if parsed is None else began_ms + round(parsed.spec.lasts.ms)
+    ends_ms = None if parsed is None else injected_ms + round(parsed.spec.lasts.ms)
     steps: dict[str, Any] = {"began_ms": began_ms, "ends_ms": ends_ms, "phase": "standing"}
     yield msgspec.structs.replace(document, at_ms=began_ms, **steps)
     for field, said, phase in (
@@ -227,7 +234,7 @@ def _fault(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
         at_ms = unix_ms(said)
         if at_ms is not None:
             steps |= {field: at_ms, "phase": phase}
-            yield msgspec.structs.replace(document, at_ms=at_ms, **steps)
+            yield msgspec.structs.replace(document, at_ms=max(at_ms, began_ms), **steps)
 
 
 def _marks(run: Recorded) -> Iterator[Mark]:
@@ -247,6 +254,7 @@ def _marks(run: Recorded) -> Iterator[Mark]:
             member=subject if is_member else None,
             term=event.term,
             leader=event.leader,
+            clash=clash_of(event.type, event.detail),
         )
 
 
@@ -258,11 +266,11 @@ def _lies(run: Recorded) -> Iterator[Mark]:
     for proof in proofs_of(run.verdict.checks, since_ms):
         for one in proof.operations:
             if one.id == proof.misfit and one.to_ms is not None:
-                said = f"client {one.client} {one.did} on {proof.key or 'the key'}, which cannot be"
+                said = f"client {one.client} {one.did} on {proof.key or 'the key'}, which cannot be true"
                 yield Mark(round(one.to_ms), "WrongAnswer", said, "alarm", _load_id(run), one.member)
 
 
-def _ticks(run: Recorded) -> Iterator[Change]:
+def _ticks(run: Recorded, marks: Sequence[Mark]) -> Iterator[Change]:
     path, since_ms = run.directory / HISTORY_FILE, unix_ms(run.record.load_started_at)
     if since_ms is None or not path.exists():
         return
@@ -273,6 +281,7 @@ def _ticks(run: Recorded) -> Iterator[Change]:
         return
     try:
         yield from ticks(path, since_ms, load, _writers(run)[1])
+        yield from missing_ends(marks, read_events(path), since_ms)
     except HistoryError as error:
         yield Mark(since_ms, "HistoryDamaged", f"throughput is shown only in part: {error}", "news", load)
 

@@ -103,7 +103,7 @@ async def _tell(directory: Path) -> bytes:
             found, said = await process.communicate()
     except TimeoutError as error:
         raise web.HTTPServiceUnavailable(
-            text=f"the run is too long to be told within {PATIENCE_S:.0f} s; its files are at artifacts/\n"
+            text=f"the replay was not ready within {PATIENCE_S:.0f} s; the run's files are at artifacts/\n"
         ) from error
     finally:
         if process.returncode is None:

@@ -47,7 +47,7 @@ class Stream:
             )
         if self._viewers >= MOST_VIEWERS:
             raise web.HTTPServiceUnavailable(
-                text=f"{MOST_VIEWERS} browsers watch already: close a page and try again\n",
+                text=f"{MOST_VIEWERS} browsers are already watching: close a page and try again\n",
                 headers={"Retry-After": "10"},
             )
         response = web.StreamResponse(

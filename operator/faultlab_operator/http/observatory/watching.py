@@ -15,6 +15,7 @@ from faultlab.contract.observatory import TICK_MS, Gone, LogEnds, Mark, Tick
 from faultlab_operator.core import Key, Services
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.http.observatory.clashes import clash_of
 from faultlab_operator.http.observatory.drawing import id_of, unix_ms
 from faultlab_operator.http.observatory.journal import KEPT_MS, Journal
 from faultlab_operator.http.observatory.looking import Looker, State
@@ -122,7 +123,15 @@ class Watching:
             return
         self.alarms[system] += event.weight == "alarm"
         mark = Mark(
-            at_ms, event.type, event.message, event.weight, system, event.member, event.term, event.leader
+            at_ms,
+            event.type,
+            event.message,
+            event.weight,
+            system,
+            event.member,
+            event.term,
+            event.leader,
+            clash_of(event.type, event.detail),
         )
         self._journal.add(mark, now_ms)
 

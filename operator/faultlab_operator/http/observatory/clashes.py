@@ -1,0 +1,35 @@
+"""Two holders of one lock, from the guard's events."""
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from faultlab.contract.locks import OVERLAP, OVERLAP_ENDED, owner_of
+from faultlab.contract.observatory import Clash, Hold, Mark
+from faultlab.history.events import Event
+from faultlab_operator.scenario.times import NS_PER_MS
+
+
+def clash_of(event_type: str, detail: str | None) -> Clash | None:
+    """None unless the event begins or ends an overlap."""
+    if event_type not in (OVERLAP, OVERLAP_ENDED) or detail is None or detail.count(" ") != 2:
+        return None
+    lock, second, first = detail.split(" ")
+    return Clash(detail, lock, (Hold(lock, *owner_of(first)), Hold(lock, *owner_of(second))))
+
+
+def missing_ends(marks: Sequence[Mark], history: Iterable[Event], since_ms: int) -> Iterator[Mark]:
+    """Ends, from the history, for the overlaps whose end the guard did not report, as in older runs.
+
+    `since_ms`: when the history's time is 0. The history is only read if an end is missing.
+    """
+    ended = {mark.clash for mark in marks if mark.event == OVERLAP_ENDED}
+    unended = [(mark, mark.clash) for mark in marks if mark.clash is not None and mark.clash not in ended]
+    if not unended:
+        return
+    released = {e.value[0]: e.time for e in history if e.f == "release" and e.type == "invoke"}
+    for mark, clash in unended:
+        lock, *names = clash.id.split(" ")
+        ends_ns = [released[name] for name in names if name in released]
+        if ends_ns:
+            at_ms = max(mark.at_ms, since_ms + min(ends_ns) // NS_PER_MS)
+            said = f"{' and '.join(names)} no longer both hold {lock}"
+            yield Mark(at_ms, OVERLAP_ENDED, said, "detail", mark.of, mark.member, clash=clash)
