@@ -15,9 +15,14 @@ from faultlab_cli.options import (
     output_option,
 )
 
+OnlyNamespace = Annotated[
+    str | None, typer.Option("--namespace", "-n", help="Show only this namespace (default: all).")
+]
+
 
 def top(
     once: Annotated[bool, typer.Option("--once", help="Print one picture and end.")] = False,
+    namespace: OnlyNamespace = None,
     output: Annotated[
         Output, output_option("the lab as it is, as GET /v1/lab of the operator, once")
     ] = Output.table,
@@ -26,7 +31,7 @@ def top(
     kubeconfig: Kubeconfig = None,
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
-    """Watch all that runs: members with role, term and leader, load, faults, and how it went lately.
+    """Watch the lab: members with role, term and leader, load, faults, and their recent history.
 
     q or Ctrl-C ends it. Where standard output is no terminal one picture is printed, as with --once.
     """
@@ -38,14 +43,17 @@ def top(
     operator = OperatorPod(existing(world, kubeconfig, context), lab_namespace)
     operator.await_ready(lambda text: typer.echo(text, err=True))
     if output is not Output.table:
-        documents.show(operator.get("/v1/lab").json(), output)
+        from faultlab_cli.watching.state import in_namespace
+
+        lab = operator.get("/v1/lab").json()
+        documents.show(lab if namespace is None else in_namespace(lab, namespace), output)
         return
     from faultlab_cli.watching import screen
 
     if once or not console.is_terminal:
-        screen.once(operator, console)
+        screen.once(operator, console, namespace)
     else:
-        screen.watch(operator, console)
+        screen.watch(operator, console, namespace)
 
 
 def events(
@@ -55,9 +63,7 @@ def events(
     since: Annotated[
         str, typer.Option("--since", help="How long ago to begin: 30s, 10m, 1h at most.")
     ] = "10m",
-    namespace: Annotated[
-        str | None, typer.Option("--namespace", "-n", help="Only of this namespace (default: all).")
-    ] = None,
+    namespace: OnlyNamespace = None,
     output: Annotated[
         Output, output_option("each event as a `mark` of the operator's stream; json has one a line")
     ] = Output.table,
@@ -66,7 +72,7 @@ def events(
     kubeconfig: Kubeconfig = None,
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
-    """Print what members, faults and scenarios tell, in one order."""
+    """Print the events of members, faults and scenarios in order of time."""
     from faultlab_cli.console import PipedConsole
     from faultlab_cli.operator_pod import OperatorPod
     from faultlab_cli.where import existing
@@ -76,7 +82,8 @@ def events(
     from faultlab_cli.watching import events as told
 
     back_s = told.seconds_back(since)
-    show = told.printer(PipedConsole()) if output is Output.table else told.documents(output)
+    lines = told.printer(PipedConsole(), namespaces=namespace is None)
+    show = lines if output is Output.table else told.documents(output)
     if follow:
         told.following(operator, back_s, namespace, show, told.say_trouble)
     else:

@@ -16,6 +16,7 @@ from rich.text import Text
 from faultlab.contract.observatory import Lab, Mark
 from faultlab_cli.documents import Output, to_yaml
 from faultlab_cli.errors import CliError
+from faultlab_cli.escaping import escape_json, single_line
 from faultlab_cli.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.operator_pod import OperatorPod
 from faultlab_cli.watching.stream import KEPT_S, Connection, Feed, follow, until_now
@@ -77,7 +78,7 @@ def seconds_back(since: str) -> int:
 
 def say_trouble(trouble: str) -> None:
     """On standard error, so that it is none of the events."""
-    typer.echo(f"No news: {trouble}" if trouble else "The lab is heard again.", err=True)
+    typer.echo(f"No news: {single_line(trouble)}" if trouble else "Reconnected to the lab.", err=True)
 
 
 class InOrder:
@@ -97,11 +98,14 @@ class InOrder:
             yield heapq.heappop(self._marks)[3]
 
 
-def printer(console: Console) -> Show:
-    """A line for each."""
+def printer(console: Console, *, namespaces: bool = False) -> Show:
+    """A line for each event; `namespaces` names the namespace, since members' names repeat across them."""
 
     def show(mark: Mark) -> None:
-        line = Text.assemble((_clock(mark.at_ms), "dim"), "  ", (mark.message, _style(mark)))
+        where = f"{mark.namespace}  " if namespaces and mark.namespace else ""
+        line = Text.assemble(
+            (_clock(mark.at_ms), "dim"), "  ", (where, "dim"), (single_line(mark.message), _style(mark))
+        )
         console.print(line, soft_wrap=True)
 
     return show
@@ -111,7 +115,7 @@ def documents(output: Output) -> Show:
     """As the operator's stream has them: JSON with one on each line, YAML with one after the other."""
 
     def show(mark: Mark) -> None:
-        text = msgspec.json.encode(mark).decode()
+        text = escape_json(msgspec.json.encode(mark).decode())
         typer.echo(text if output is Output.json else f"---\n{to_yaml(msgspec.to_builtins(mark))}".rstrip())
 
     return show

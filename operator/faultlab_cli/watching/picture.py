@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 from rich.text import Text
 
 from faultlab.contract.observatory import Fault, Load, Member, Run, Slice, System
+from faultlab_cli.escaping import single_line
 from faultlab_cli.watching.state import Condition, LabState
 
 SLOT_MS: Final = 1000
@@ -16,6 +17,7 @@ NARROWEST_LANE: Final = 10
 """In less nothing can be seen: then there is none."""
 LONGEST_NAME: Final = 24
 INDENT: Final = 2
+SHARDED: Final = "ShardedStore"
 
 MARKS: Final[dict[Condition, tuple[str, str]]] = {
     "leads": ("█", "bold green"),
@@ -34,7 +36,7 @@ UNKNOWN: Final = ("?", "red")
 BLOCKS: Final = "▁▂▃▄▅▆▇█"
 LEGEND: Final = "█ leads  ─ serves  ░ not ready  ▒ claims to lead  × away  ━ fault  ! ? failures"
 VERDICTS: Final = {"Pass": "bold green", "Fail": "bold red", "Inconclusive": "bold yellow"}
-EMPTY: Final = "Nothing runs. `faultlab run raft-leader-partition` is a beginning."
+EMPTY: Final = "Nothing is running. Try `faultlab run raft-leader-partition`."
 
 
 class _Row(NamedTuple):
@@ -91,7 +93,7 @@ def _headline(state: LabState, now_ms: int) -> Text:
     clock = datetime.fromtimestamp(now_ms / 1000).astimezone().strftime("%H:%M:%S")
     line = Text.assemble(("Faultlab", "bold"), f"  {clock}  {state.world}")
     line.append(f"  {_counted(len(state.systems), 'system')}")
-    return line.append(f"  {_counted(standing, 'fault')} standing", "bold magenta") if standing else line
+    return line.append(f"  {_counted(standing, 'fault')} active", "bold magenta") if standing else line
 
 
 def _run(run: Run, now_ms: int) -> Text:
@@ -99,7 +101,7 @@ def _run(run: Run, now_ms: int) -> Text:
     if run.verdict is not None:
         ago = max(now_ms - (run.ended_ms or now_ms), 0) // 1000
         line.append(run.verdict, VERDICTS[run.verdict]).append(f"  {ago} s ago", "dim")
-        return line.append(f"  {'; '.join(run.reasons)}" if run.reasons else "")
+        return line.append(f"  {single_line('; '.join(run.reasons))}" if run.reasons else "")
     line.append(run.phase, "bold")
     if run.began_ms is not None:
         spent = max(now_ms - run.began_ms, 0) / 1000
@@ -110,15 +112,17 @@ def _run(run: Run, now_ms: int) -> Text:
 
 def _title(system: System) -> Text:
     line = Text.assemble((f"{system.kind} ", "dim"), (system.name, "bold"), f" ({system.namespace})  ")
+    if system.kind == SHARDED and system.leader is not None:
+        return line.append(f"{system.leader} leads the directory; each shard has its own leader", "green")
     if system.leader is not None:
         term = f" in term {system.term}" if system.term else ""
         return line.append(f"{system.leader} leads{term}", "green")
     if any(member.leader or member.term for member in system.members):
-        return line.append("nobody leads", "bold red")
+        return line.append(f"nobody leads{' the directory' if system.kind == SHARDED else ''}", "bold red")
     if system.ready:
         return line.append("serves", "green")
     # Some systems say so themselves.
-    said = system.message.removeprefix("not ready: ")
+    said = single_line(system.message).removeprefix("not ready: ")
     return line.append(f"not ready{': ' if said else ''}{said}", "yellow")
 
 
@@ -246,9 +250,9 @@ def _is_shown(fault: Fault, window: _Window) -> bool:
 
 
 def _fault_rows(fault: Fault, window: _Window) -> Iterator[_Row]:
-    said: str = fault.phase
+    said: str = "active" if fault.phase == "standing" else fault.phase
     if fault.phase == "standing" and fault.ends_ms is not None:
-        said = f"standing, {max(fault.ends_ms - window.end_ms, 0) / 1000:.0f} s left"
+        said = f"active, {max(fault.ends_ms - window.end_ms, 0) / 1000:.0f} s left"
     lane = Text(" " * window.slots)
     if fault.began_ms is not None and window.slots:
         begin = max(window.slot(fault.began_ms), 0)
@@ -257,7 +261,7 @@ def _fault_rows(fault: Fault, window: _Window) -> Iterator[_Row]:
     style = "bold magenta" if fault.phase == "standing" else "dim"
     yield _Row(fault.kind, Text(said, style), lane)
     if fault.does and fault.phase == "standing":
-        yield _Row("", Text(fault.does, "magenta"), Text())
+        yield _Row("", Text(single_line(fault.does), "magenta"), Text())
 
 
 def _ms(value: float | None) -> str:

@@ -25,9 +25,9 @@ UP: Final = ("k", "\x1b[A", "\x1bOA")
 DOWN: Final = ("j", "\x1b[B", "\x1bOB")
 
 
-def once(operator: OperatorPod, console: Console) -> None:
+def once(operator: OperatorPod, console: Console, namespace: str | None = None) -> None:
     """Prints the lab as it is now."""
-    state, now_ms = LabState(), 0
+    state, now_ms = LabState(namespace), 0
     for change in until_now(Feed(follow(operator, BACK_S)), BACK_S):
         state.apply(change)
         now_ms = max(now_ms or change.at_ms + BACK_S * 1000, change.at_ms)
@@ -37,9 +37,9 @@ def once(operator: OperatorPod, console: Console) -> None:
         console.print(line, soft_wrap=True)
 
 
-def watch(operator: OperatorPod, console: Console) -> None:
+def watch(operator: OperatorPod, console: Console, namespace: str | None = None) -> None:
     """Shows the lab until q is pressed; the terminal is then as it was."""
-    feed, state, clock = Feed(follow(operator, BACK_S)), LabState(), Clock(BACK_S * 1000)
+    feed, state, clock = Feed(follow(operator, BACK_S)), LabState(namespace), Clock(BACK_S * 1000)
     trouble, first = "", 0
     with keyboard() as pressed, Live(console=console, screen=True, auto_refresh=False) as live:
         while True:

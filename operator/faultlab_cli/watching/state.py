@@ -1,7 +1,9 @@
 """The lab as it is, and what its members and loads went through lately: a fold over its changes. Pure."""
 
 from collections import deque
-from typing import Final, Literal, TypeAlias
+from typing import Any, Final, Literal, TypeAlias
+
+import msgspec
 
 from faultlab.contract.observatory import (
     Change,
@@ -16,6 +18,7 @@ from faultlab.contract.observatory import (
     System,
     Tick,
 )
+from faultlab_cli.watching.words import namespace_of
 
 KEPT: Final = 2400
 """Changes of one member and ticks of one load: ten minutes of ticks."""
@@ -27,7 +30,9 @@ Condition: TypeAlias = Literal["leads", "claims", "away", "unsure", "serves"]
 class LabState:
     """`apply` each change in the order in which it comes."""
 
-    def __init__(self) -> None:
+    def __init__(self, namespace: str | None = None) -> None:
+        """Keeps only what belongs to `namespace`, if one is given."""
+        self._namespace = namespace
         self.world = ""
         self.at_ms = 0
         """Of the latest change, by the operator's clock."""
@@ -68,6 +73,8 @@ class LabState:
                 pass
 
     def _put(self, state: System | Load | Fault | Run, at_ms: int) -> None:
+        if self._namespace is not None and not _belongs(state, self._namespace):
+            return
         match state:
             case System():
                 self.systems[state.id] = state
@@ -87,6 +94,22 @@ class LabState:
         """What was kept of things that are gone."""
         self.lanes = {key: lane for key, lane in self.lanes.items() if key[0] in self.systems}
         self.ticks = {load: ticks for load, ticks in self.ticks.items() if load in self.loads}
+
+
+def in_namespace(document: Any, namespace: str) -> Any:
+    """The part of a `Lab`, as plain JSON data, that belongs to one namespace."""
+    lab = msgspec.convert(document, Lab)
+    lists = ("systems", "loads", "faults", "runs", "spreads", "holds")
+    kept = {name: tuple(each for each in getattr(lab, name) if _belongs(each, namespace)) for name in lists}
+    return msgspec.json.decode(msgspec.json.encode(msgspec.structs.replace(lab, **kept)))
+
+
+def _belongs(state: System | Load | Fault | Run, namespace: str) -> bool:
+    """A fault also belongs to the namespace of the system that it hits."""
+    if isinstance(state, Run):
+        return state.namespace == namespace
+    target = state.system if isinstance(state, Fault) else None
+    return namespace in (namespace_of(state.id), namespace_of(target or state.id))
 
 
 def condition_of(member: Member, leader: str | None) -> Condition:

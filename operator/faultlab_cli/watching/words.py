@@ -4,6 +4,8 @@ from collections import OrderedDict
 from collections.abc import Iterator
 from typing import Final
 
+import msgspec
+
 from faultlab.contract.member import Weight
 from faultlab.contract.observatory import Change, Fault, Lab, Mark, Run
 
@@ -32,16 +34,18 @@ class Teller:
                     yield from self.tell(run)
                 return
             case Fault():
-                namespace, found = _namespace(change.id), list(marks_of_fault(change))
+                namespace, found = namespace_of(change.id), list(marks_of_fault(change))
             case Run():
                 namespace, found = change.namespace, list(marks_of_run(change))
             case Mark():
-                namespace, found = _namespace(change.of or ""), [change]
+                namespace, found = namespace_of(change.of or ""), [change]
             case _:
                 return
         if self._namespace not in (None, namespace):
             return
-        yield from (mark for mark in found if mark.at_ms >= self._since_ms and self._is_new(mark))
+        for mark in found:
+            if mark.at_ms >= self._since_ms and self._is_new(mark):
+                yield msgspec.structs.replace(mark, namespace=namespace or None)
 
     def _is_new(self, mark: Mark) -> bool:
         key = (mark.of, mark.message)
@@ -52,7 +56,7 @@ class Teller:
         return last_ms is None or mark.at_ms > last_ms + (QUIET_MS if mark.member else 0)
 
 
-def _namespace(id_: str) -> str:
+def namespace_of(id_: str) -> str:
     """Of a system, load or fault."""
     return id_.partition("/")[2].partition("/")[0]
 
@@ -63,7 +67,7 @@ def marks_of_fault(fault: Fault) -> Iterator[Mark]:
     does = f"{name} {fault.does}" if fault.does else f"{name} begins"
     for event, at_ms, said in (
         ("Injected", fault.began_ms, does),
-        ("EffectObserved", fault.observed_ms, f"probes prove that {name} stands"),
+        ("EffectObserved", fault.observed_ms, f"probes prove that {name} is in effect"),
         ("Healed", fault.ended_ms, f"{name} healed"),
         ("HealVerified", fault.verified_ms, f"probes prove that {name} is healed"),
     ):

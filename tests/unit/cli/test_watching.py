@@ -13,6 +13,7 @@ import httpx
 import msgspec
 import pytest
 from cli_cluster import Cluster, operator, proxied
+from rich.console import Console
 
 from faultlab.contract.observatory import (
     Change,
@@ -31,10 +32,10 @@ from faultlab.contract.observatory import (
 from faultlab_cli.errors import CliError
 from faultlab_cli.operator_pod import OperatorPod
 from faultlab_cli.watching import stream
-from faultlab_cli.watching.events import InOrder, seconds_back
+from faultlab_cli.watching.events import InOrder, printer, seconds_back
 from faultlab_cli.watching.picture import draw
 from faultlab_cli.watching.screen import Clock, keyboard
-from faultlab_cli.watching.state import LabState, condition_of
+from faultlab_cli.watching.state import LabState, condition_of, in_namespace
 from faultlab_cli.watching.stream import Connection, Feed, follow, until_now
 from faultlab_cli.watching.words import QUIET_MS, Teller
 
@@ -161,7 +162,7 @@ def test_the_picture_has_members_load_and_faults_with_what_they_went_through() -
     assert rows["demo-0"].endswith("█×××××")
     assert rows["demo-1"].endswith("─██████")
     assert "400/s  p50 3.0 p99 9.0 ms" in rows["20"]
-    assert "standing, 6 s left" in rows["Cut"]
+    assert "active, 6 s left" in rows["Cut"]
     assert rows["Cut"].endswith(" ━━━━━━")
 
 
@@ -253,3 +254,27 @@ def test_time_goes_on_from_the_present_also_where_nothing_has_happened_since() -
     assert NOW_MS - 1 <= clock.now_ms() < NOW_MS + 5_000
     clock.hear(NOW_MS + 10_000)
     assert clock.now_ms() >= NOW_MS + 9_999
+
+
+def test_top_shows_one_namespace_with_the_faults_that_hit_it() -> None:
+    other = System(0, "Kind/other/demo", "Kind", "other", "demo")
+    faults = Fault(0, "Cut/other/a", "Cut", system=SYSTEM), Fault(0, "Cut/other/b", "Cut", system=other.id)
+    whole, state = Lab(1, systems=(system(0, "demo-0"), other), faults=faults), LabState("ns")
+    state.apply(whole)
+    assert [*state.systems, *state.faults] == [SYSTEM, "Cut/other/a"]
+    assert [each["id"] for each in in_namespace(msgspec.to_builtins(whole), "ns")["systems"]] == [SYSTEM]
+
+
+def test_events_name_their_namespace() -> None:
+    console, teller = Console(color_system=None), Teller(0)
+    with console.capture() as captured:
+        for namespace in ("a", "b"):
+            (mark,) = teller.tell(Mark(NOW_MS, "Started", "demo-0 started", of=f"Kind/{namespace}/demo"))
+            printer(console, namespaces=True)(mark)
+    assert [line.split()[1] for line in captured.get().splitlines()] == ["a", "b"]
+
+
+def test_a_sharded_store_has_no_single_leader() -> None:
+    state = LabState()
+    state.apply(msgspec.structs.replace(system(0, "demo-0"), kind="ShardedStore"))
+    assert any("demo-0 leads the directory" in line.plain for line in draw(state, NOW_MS, 120))
