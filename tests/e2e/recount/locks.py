@@ -1,0 +1,252 @@
+"""The numbers in sentences and tables about locks."""
+
+import json
+import re
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from .files import Call, Json, Run
+from .rules import moment, rule
+
+SECOND = 10**9
+POD = r"([\w-]+)"
+VALUE = r'(empty|"[^"]*")'
+Rows = Iterator[tuple[object, ...]]
+
+
+@dataclass
+class Wait:
+    pod: str
+    crowd: int | None
+    start: int
+    end: int
+    granted: bool = False
+
+
+class Lock:
+    """The lock that a sentence begins with."""
+
+    def __init__(self, run: Run, match: re.Match[str]) -> None:
+        self.run, self.name = run, match.string.partition(":")[0]
+        self.lines = sorted((e for e in run.history if e.get("key") == self.name), key=lambda e: e["time"])
+        self.got = {e["value"][0]: e["time"] for e in self.of("acquire", "ok")}
+        self.token = dict(e["value"] for e in self.of("acquire", "ok"))
+        self.left = {e["value"][0]: e["time"] for e in self.of("release", "invoke")}
+        self.expired = {
+            e["value"][0] for e in self.of("release", "ok") if e["time"] == self.left[e["value"][0]]
+        }
+
+    def of(self, f: str, type_: str) -> list[Json]:
+        return [line for line in self.lines if (line["f"], line["type"]) == (f, type_)]
+
+    def reported(self, type_: str) -> list[tuple[Any, ...]]:
+        """The guard's events, each with the words of its detail after the lock."""
+        events = self.run.of_type(type_)
+        return [(e, *e["detail"].split()[1:]) for e in events if e["detail"].split()[0] == self.name]
+
+    def lease_end(self, event: Json) -> str:
+        evidence = (json.loads(each["detail"]) for each in self.run.of_type("Evidence"))
+        left_ms = next(each["leaseLeftMs"] for each in evidence if each["about"] == event["detail"])
+        return moment(event["timeNs"] + left_ms * 10**6)
+
+    def value_before(self, writer: str) -> str:
+        """From the ledger that the clients read at the end, not from the guard's evidence."""
+        ledger = max((e["value"]["open"] for e in self.of("contents", "ok")), key=lambda e: e["writes"])[
+            "ledger"
+        ]
+        refused = {e["value"][0] for e in self.of("guarded", "ok") if not e["value"][2]}
+        earlier = [hold for hold in ledger[: ledger.index(writer)] if hold not in refused]
+        return f'"{earlier[-1]}"' if earlier else "empty"
+
+    def successor(self, hold: str) -> tuple[str, int]:
+        time, name = min((time, name) for name, time in self.got.items() if time > self.got[hold])
+        return _pod(name), time
+
+    def waits(self) -> list[Wait]:
+        waits, current, orphans = list[Wait](), dict[object, Wait](), dict[str, list[Wait]]()
+        for line in (line for line in self.lines if line["f"] == "acquire"):
+            pod, time, process = line["member"], line["time"], line["process"]
+            if line["type"] == "invoke":
+                wait = current.get(process) or (orphans[pod].pop(0) if orphans.get(pod) else None)
+                if wait is None or wait.granted or wait.crowd != line["value"] or time > wait.end + SECOND:
+                    waits.append(wait := Wait(pod, line["value"], time, time))
+                current[process] = wait
+            current[process].end, current[process].granted = time, line["type"] == "ok"
+            if line["type"] == "info":
+                orphans.setdefault(pod, []).append(current[process])
+        first = min(self.got.values(), default=self.lines[0]["time"])
+        return [Wait(w.pod, w.crowd, max(w.start, first), w.end, w.granted) for w in waits if w.end >= first]
+
+    def percent_available(self) -> str:
+        if not self.got:
+            return "0"
+        waits = self.waits()
+        edges = sorted([(w.start, False, False) for w in waits] + [(w.end, True, w.granted) for w in waits])
+        waiting = since = stalled = 0
+        for time, is_end, granted in edges:
+            if not waiting:
+                since = time
+            waiting += -1 if is_end else 1
+            if granted or not waiting:
+                stalled += time - since if time - since > SECOND else 0
+                since = time
+        return f"{100 - 100 * stalled / max(1, edges[-1][0] - edges[0][0]):.0f}"
+
+
+def _pod(hold: str) -> str:
+    return hold.split("/")[0]
+
+
+def _unless_zero(count: int) -> str | None:
+    return str(count) if count else None
+
+
+@rule(
+    r": <n> holds?(?:, <n> while somebody else still held it)?(?:, <n> late writes? accepted)?"
+    r"(?:, <n> late writes? refused)?, available <n> % of the time; others waited up to <time>"
+)
+def _totals(run: Run, match: re.Match[str]) -> Rows:
+    lock = Lock(run, match)
+    late = Counter(outcome for *_, outcome in lock.reported("StaleWrite"))
+    counts = map(_unless_zero, (len(lock.reported("Overlap")), late["accepted"], late["refused"]))
+    longest = max(wait.end - wait.start for wait in lock.waits())
+    yield str(len(lock.got)), *counts, lock.percent_available(), moment(longest)
+
+
+@rule(
+    rf"at <time> {POD} got the lock although {POD} had held it since <time> and its lease was "
+    r"(?:still valid|valid until <time>)\.(?: That happened <n> more)?"
+)
+def _two_holders(run: Run, match: re.Match[str]) -> Rows:
+    lock = Lock(run, match)
+    overlaps = lock.reported("Overlap")
+    for event, entered, inside in overlaps:
+        (since, first), (at, second) = sorted((lock.got[hold], hold) for hold in (inside, entered))
+        more = sum(other == inside for *_, other in overlaps) - 1
+        expiry = moment(lock.left[first]) if first in lock.expired else None
+        until = lock.lease_end(event) if first == inside else expiry
+        if at < lock.left.get(first, run.end):
+            yield moment(at), _pod(second), _pod(first), moment(since), until, _unless_zero(more)
+
+
+@rule(rf"at <time> a late write from {POD} was accepted and changed the value from {VALUE} to {VALUE}")
+def _accepted(run: Run, match: re.Match[str]) -> Rows:
+    lock = Lock(run, match)
+    for event, writer, _, outcome in lock.reported("StaleWrite"):
+        if outcome == "accepted":
+            yield moment(event["timeNs"]), _pod(writer), lock.value_before(writer), f'"{writer}"'
+
+
+@rule(rf"at <time> a late write from {POD} was refused \(token <n> is lower than <n>\), .* stayed {VALUE}")
+def _refused(run: Run, match: re.Match[str]) -> Rows:
+    lock = Lock(run, match)
+    for event, writer, latest, outcome in lock.reported("StaleWrite"):
+        if outcome == "refused":
+            tokens = str(lock.token[writer]), str(lock.token[latest])
+            yield moment(event["timeNs"]), _pod(writer), *tokens, lock.value_before(writer)
+
+
+@rule(
+    rf"writer got the lock at <time>; (its lease ran out|it released it) at <time>, "
+    rf"and {POD} got it at <time>"
+)
+def _after_the_lease(run: Run, match: re.Match[str]) -> Rows:
+    lock = Lock(run, match)
+    for event, writer, *_ in lock.reported("StaleWrite"):
+        pod, at = lock.successor(writer)
+        if writer not in lock.left:
+            yield moment(lock.got[writer]), "its lease ran out", lock.lease_end(event), pod, moment(at)
+        elif lock.left[writer] <= at:
+            how = "its lease ran out" if writer in lock.expired else "it released it"
+            yield moment(lock.got[writer]), how, moment(lock.left[writer]), pod, moment(at)
+
+
+@rule(rf"writer got the lock at <time>; {POD} got it at <time>, while .* still valid \(until <time>\)")
+def _under_a_valid_lease(run: Run, match: re.Match[str]) -> Rows:
+    lock = Lock(run, match)
+    for event, writer, *_ in lock.reported("StaleWrite"):
+        pod, at = lock.successor(writer)
+        if at < lock.left.get(writer, run.end):
+            yield moment(lock.got[writer]), pod, moment(at), lock.lease_end(event)
+
+
+@rule(
+    rf"at <time> a client of {POD} (got|was still without) the lock after waiting <time>; meanwhile "
+    rf"(?:{POD} got it <n> times?(?: and {POD} got it <n>)?)?"
+)
+def _long_wait(run: Run, match: re.Match[str]) -> Rows:
+    lock = Lock(run, match)
+    for wait in (wait for wait in lock.waits() if wait.end - wait.start > SECOND):
+        others = Counter(_pod(hold) for hold, time in lock.got.items() if wait.start < time < wait.end)
+        grants = [str(word) for pair in others.most_common() for word in pair]
+        outcome = "got" if wait.granted else "was still without"
+        yield moment(wait.end), wait.pod, outcome, moment(wait.end - wait.start), *[*grants, *[None] * 4][:4]
+
+
+@rule(rf"{POD} held it from <time> to <time>")
+def _long_hold(run: Run, match: re.Match[str]) -> Rows:
+    lock = Lock(run, match)
+    for hold, left in lock.left.items():
+        yield _pod(hold), moment(lock.got[hold]), moment(left)
+
+
+def table_problems(run: Run, verdict: Json) -> list[str]:
+    """The rows of a growing crowd's table that the history contradicts. The length of a step is a setting."""
+    found = []
+    for table in (table for table in verdict["tables"] if table["heads"][:2] == ["lock", "clients"]):
+        every = int(verdict["settings"]["systems"][0]["spec"]["steps"]["every"].removesuffix("s")) * SECOND
+        for lock, crowd, *cells in table["rows"]:
+            calls = [c for c in run.calls if c.invoke["key"] == lock and str(c.member).endswith("-clients")]
+            true = list(_steps(calls, int(crowd), every)) or [["not seen", "", "", "", ""]]
+            if cells not in true:
+                found.append(f"{lock} with {crowd} clients has {cells}, but the history gives {true}")
+    return found
+
+
+def _latest(call: Call) -> int:
+    if call.completion is None or call.outcome == "info":
+        return call.start
+    return call.end + int(call.completion.get("uncertaintyNs", 0))
+
+
+def _steps(calls: list[Call], crowd: int, every: int) -> Iterator[list[str]]:
+    """A row for each step with this crowd, without the step's first quarter and last tenth."""
+    asks = [call for call in calls if (call.invoke["f"], call.invoke["value"]) == ("acquire", crowd)]
+    while asks:
+        start = asks[0].start
+        end = min(start + every * 9 // 10, max(_latest(c) + 1 for c in asks if c.start < start + every))
+        measured = range(start + every // 4, end) or range(start, end)
+        yield _row([call for call in calls if start <= call.start <= end], crowd, measured)
+        asks = [call for call in asks if call.start >= start + every]
+
+
+def _row(calls: list[Call], crowd: int, measured: range) -> list[str]:
+    asked, waits, holds, woken = dict[object, int](), list[float](), Counter[str](), 0.0
+    for call in calls:
+        process, end, result = (
+            call.invoke["process"],
+            _latest(call),
+            (call.completion or call.invoke)["value"],
+        )
+        if call.invoke["f"] == "wait":
+            inside = range(max(call.start, measured.start), min(end, measured.stop))
+            woken += result * len(inside) / max(1, end - call.start)
+        elif call.invoke["f"] == "acquire":
+            since = asked.pop(process, call.start)
+            if call.outcome != "ok":
+                asked[process] = since
+            elif end in measured:
+                waits.append((end - since) / 10**6)
+                holds[result[0].rsplit("-", 1)[0]] += 1
+    if not waits:
+        return ["none", "", "", "", ""]
+    count, rate = len(waits), len(waits) * SECOND / len(measured)
+    percentiles = [sorted(waits)[int(count * share)] for share in (0.5, 0.99)]
+    return [
+        f"{rate:.0f}" if rate >= 10 else f"{rate:.1f}",
+        *(f"{ms:,.0f} ms" if ms >= 10 else f"{ms:.1f} ms" for ms in percentiles),
+        f"{count**2 / (max(crowd, len(holds)) * sum(each**2 for each in holds.values())):.2f}",
+        f"{woken / count:.1f}",
+    ]
