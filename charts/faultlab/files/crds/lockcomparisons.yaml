@@ -128,8 +128,8 @@ spec:
                 type: integer
                 format: int64
               steps:
-                description: More and more clients, in place of `clients`; a run then tells how each lock
-                  went round at each step.
+                description: More and more clients, in place of `clients`; a run reports how each lock
+                  performed at each step.
                 properties:
                   clients:
                     description: So many of a backend at first, then so many, and so on, such as [1, 10,
@@ -177,11 +177,11 @@ spec:
                 - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
               holder:
-                description: The client that is to suffer, in a pod of its own for each backend.
+                description: The client that faults aim at, in a pod of its own for each backend.
                 properties:
                   after:
                     default: 0s
-                    description: It takes the lock for the first time so long after it began.
+                    description: How long after its start it first takes the lock.
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
@@ -342,8 +342,9 @@ spec:
                       maximum: 100
                       minimum: 0
                       type: number
-                      description: 'In which part of the time since the first hold the lock could be had:
-                        not while for longer than a second nobody got it or gave it back.'
+                      description: The share of the time since the first hold in which the lock was available.
+                        It is unavailable whenever nobody gets it for more than a second, even if somebody
+                        holds it.
                   required:
                   - type
                   type: object
@@ -379,7 +380,7 @@ spec:
               available:
                 maxLength: 128
                 type: string
-                description: In how many percent of the time the lock could be had, by backend.
+                description: The percentage of the time in which the lock was available, by backend.
             type: object
         x-kubernetes-validations:
         - rule: size(self.metadata.name) <= 40
@@ -404,7 +405,7 @@ spec:
     - name: StaleWrites
       type: string
       jsonPath: .status.staleWrites
-      description: Writes that came too late and were taken.
+      description: Writes that arrived late and were accepted.
     - name: StaleRefused
       type: string
       jsonPath: .status.staleRefused
