@@ -124,6 +124,22 @@ def test_jepsens_edn(text: str, tmp_path: Path) -> None:
     assert check(events, "cas-register").result == "valid"
 
 
+@pytest.mark.parametrize("read_at", [15, 20], ids=["time runs back", "times are equal"])
+def test_jepsens_index_decides_the_order(read_at: int, tmp_path: Path) -> None:
+    lines = [
+        "{:type :invoke, :f :write, :value 7, :process 0, :time 10, :index 0}\n",
+        "{:type :ok, :f :write, :value 7, :process 0, :time 20, :index 1}\n",
+        f"{{:type :invoke, :f :read, :value nil, :process 1, :time {read_at}, :index 2}}\n",
+        "{:type :ok, :f :read, :value nil, :process 1, :time 30, :index 3}\n",
+    ]
+    for text in ("".join(lines), "".join(reversed(lines))):
+        events = read(tmp_path, text)
+        assert [event.time for event in events] == [10, 20, 21, 30]
+        assert check(events, "register").result == "invalid"
+    repeated = "".join(lines).replace(":index 2", ":index 0")
+    assert read(tmp_path, repeated)[2].time == read_at
+
+
 LOG = """INFO  jepsen.core - Worker 0 starting
 INFO  jepsen.util - 0\t:invoke\t:write\t1
 INFO  jepsen.util - 0\t:ok\t:write\t1
@@ -183,7 +199,7 @@ def test_keys_may_stand_in_the_values_as_by_jepsens_independent(tmp_path: Path) 
         (EDN.replace(":ok", ":okay", 1), 'line 2: .*"type" is "okay"'),
         (EDN[:-10], "line 7: .*the text ends inside an element"),
         (b"JEPSEN\0\0\0\1", "Jepsen's binary file; its history is in history.edn"),
-        (gzip.compress(TEXT.encode())[:-20], "packed file is cut off or damaged"),
+        (gzip.compress(TEXT.encode())[:-20], "compressed file is cut off or damaged"),
         ("time,process\n1,2\n", "line 1: not a history event"),
         ('{"a":' * 100_000, "line 1: not a history event"),
         ("[" * 100_000, "line 1: not a history event"),

@@ -8,9 +8,11 @@ import json
 import re
 from typing import Any
 
+from faultlab.history.limits import MAX_DEPTH, finite_float
+
 _TOKEN = re.compile(
-    r"""(?:[\s,]|;[^\n]*(?:\n|$))*
-    (\#?\{ | [\[\](){}] | "(?:[^"\\]|\\.)*" | \#_ | [^\s,\[\](){}";]+)""",
+    r"""[\s,]*+(?:;[^\n]*+[\s,]*+)*
+    (\#?\{ | [\[\](){}] | "[^"\\]*+(?:\\.[^"\\]*+)*" | \#_ | [^\s,\[\](){}";]+)""",
     re.S | re.X,
 )
 _CLOSING = {"[": "]", "(": ")", "{": "}", "#{": "}"}
@@ -34,7 +36,8 @@ class EdnError(ValueError):
 
 
 def parse(text: str, position: int = 0) -> tuple[Any, int]:
-    """The element that begins there, and where it ends. Raises EdnError."""
+    """The element that begins there, and where it ends. Raises EdnError, and like `json` RecursionError for
+    deep nesting and ValueError for a number that is too large."""
     items: list[Any] = []
     outer: list[tuple[str, list[Any]]] = []
     scan, atoms = _TOKEN.match, _ATOMS
@@ -47,12 +50,16 @@ def parse(text: str, position: int = 0) -> tuple[Any, int]:
         if value is _NO_ATOM:
             first = token[0]
             if token in _CLOSING:
+                if len(outer) >= MAX_DEPTH:
+                    raise RecursionError
                 outer.append((token, items))
                 items = []
                 continue
             if first in ")]}":
                 if not outer or _CLOSING[outer[-1][0]] != token:
-                    raise EdnError(f"found {token} where nothing is open that it closes", position - 1)
+                    raise EdnError(f"found {token} without a matching opening bracket", position - 1)
+                if items and items[-1] is _DISCARDED:
+                    raise EdnError("#_ is not followed by an element", position - 1)
                 opening, around = outer.pop()
                 value = _map(items, position) if opening == "{" else items
                 items = around
@@ -75,15 +82,20 @@ def parse(text: str, position: int = 0) -> tuple[Any, int]:
 def _map(items: list[Any], position: int) -> dict[str, Any]:
     if len(items) % 2:
         raise EdnError("a map has a key without a value", position)
-    keys = [key if isinstance(key, str) else json.dumps(key) for key in items[::2]]
+    keys = [key if isinstance(key, str) else _key(key) for key in items[::2]]
     return dict(zip(keys, items[1::2], strict=True))
+
+
+def _key(key: Any) -> str:
+    # The usual escape for a backslash would double the text each time that a map is the key of a map.
+    return json.dumps(key).replace("\\\\", "\\u005c")
 
 
 def _string(token: str, position: int) -> str:
     try:
         return str(json.loads(token, strict=False))
     except json.JSONDecodeError as error:
-        raise EdnError(f"the text {token[:40]} has an escape that is none", position) from error
+        raise EdnError(f"the string {token[:40]} has an invalid escape", position) from error
 
 
 def _atom(token: str) -> Any:
@@ -94,7 +106,7 @@ def _atom(token: str) -> Any:
     elif _INTEGER.fullmatch(token):
         value = int(token.rstrip("N"))
     elif _DECIMAL.fullmatch(token):
-        value = float(token.rstrip("M"))
+        value = finite_float(token.rstrip("M"))
     else:
         value = token
     if len(token) < 10 and len(_ATOMS) < _MOST_ATOMS:

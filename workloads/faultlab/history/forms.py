@@ -4,9 +4,10 @@ import codecs
 import json
 import re
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, BinaryIO
 
-from faultlab.history import edn
+from faultlab.history import edn, limits
 from faultlab.history.events import HistoryError
 
 Record = tuple[int, dict[str, Any]]
@@ -17,14 +18,13 @@ _LOGGED = re.compile(
     r"(?:^|.*?\s)(?P<process>\d+|:[\w.-]+)\s+:(?P<type>invoke|ok|fail|info)\s+:(?P<f>[^\s,]+)(?:\s+(?P<rest>.*))?$"
 )
 _LOG = re.compile(
-    rb"(?:^|\s)(?:\d+|:[\w.-]+)\s+:(?:invoke|ok|fail|info)\s+:\S|^\S*\s*(?:INFO|WARN)\s+\S*jepsen", re.M
+    rb"(?:^|\s)(?:\d+|:[\w.-]+)\s+:(?:invoke|ok|fail|info)\s+:\S|^\S*[ \t]*(?:INFO|WARN)\s+\S*jepsen", re.M
 )
 _WHOLE = re.compile(rb"[^\n]*\}[\s,]*(?:\n|$)")
 """A line that may be a whole object."""
 _PIECE_BYTES = 1 << 16
-_ENTRIES = ("process", "type", "f", "key", "value", "time", "error")
-_BETWEEN = re.compile(r"(?:[\s,]|;[^\n]*\n)*")
-_LONGEST_RECORD = 1 << 22
+_ENTRIES = ("process", "type", "f", "key", "value", "time", "error", "index")
+_BETWEEN = re.compile(r"(?:[\s,]+|;[^\n]*\n)*")
 _JEPSENS_BINARY = b"JEPSEN"
 
 
@@ -47,9 +47,17 @@ def reader_of(head: bytes) -> Callable[[BinaryIO], Iterator[Record]] | None:
     return None
 
 
+def numbered_lines(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
+    """Each line with its number. Raises HistoryError for one that is too long, without reading all of it."""
+    for number, line in enumerate(iter(partial(stream.readline, limits.MAX_EVENT_BYTES + 1), b""), start=1):
+        if len(line) > limits.MAX_EVENT_BYTES:
+            raise not_an_event(number, limits.TOO_LARGE)
+        yield number, line
+
+
 def json_records(stream: BinaryIO) -> Iterator[Record]:
     """Objects anywhere between commas and spaces, or in one array."""
-    decoder = json.JSONDecoder(parse_constant=_refuse_constant)
+    decoder = json.JSONDecoder(parse_constant=_refuse_constant, parse_float=limits.finite_float)
 
     def parse(text: str, position: int) -> tuple[Any, int]:
         try:
@@ -68,17 +76,19 @@ def edn_records(stream: BinaryIO) -> Iterator[Record]:
 
 def logged_records(stream: BinaryIO) -> Iterator[Record]:
     """Lines such as `INFO  jepsen.util - 0 :invoke :read nil`; all others are passed over."""
-    for number, line in enumerate(stream, 1):
+    for number, line in numbered_lines(stream):
         match = _LOGGED.match(line.decode(errors="replace").rstrip())
         if match is None:
             continue
-        record = {"process": _process(match["process"]), "type": match["type"], "f": match["f"]}
-        if match["rest"]:
-            try:
+        try:
+            record = {"process": _process(match["process"]), "type": match["type"], "f": match["f"]}
+            if match["rest"]:
                 record["value"], end = edn.parse(match["rest"])
-            except edn.EdnError as error:
-                raise not_an_event(number, f"the value of the operation: {error}") from error
-            record["error"] = match["rest"][end:].strip() or None
+                record["error"] = match["rest"][end:].strip() or None
+        except edn.EdnError as error:
+            raise not_an_event(number, f"the value of the operation: {error}") from error
+        except (RecursionError, ValueError) as error:
+            raise _past_limit(number, error) from error
         yield number, record
 
 
@@ -91,6 +101,7 @@ def _elements(stream: BinaryIO, parse: Callable[[str, int], tuple[Any, int]]) ->
     decoder = codecs.getincrementaldecoder("utf-8")()
     line, text, position, opened, more = 1, "", 0, False, True
     while True:
+        wanted = _PIECE_BYTES
         match = _BETWEEN.match(text, position)
         start = match.end() if match else position
         line += text.count("\n", position, start)
@@ -102,12 +113,16 @@ def _elements(stream: BinaryIO, parse: Callable[[str, int], tuple[Any, int]]) ->
             try:
                 element, end = parse(text, position)
             except edn.EdnError as error:
-                if not more or len(text) - position > _LONGEST_RECORD:
+                if not more or len(text) - position > limits.MAX_EVENT_BYTES:
                     at = line + text.count("\n", position, min(error.position, len(text)))
                     raise not_an_event(at, str(error)) from error
-            except RecursionError as error:
-                raise not_an_event(line, "it is nested too deeply") from error
+                if len(text) - position >= _PIECE_BYTES:
+                    wanted = limits.MAX_EVENT_BYTES  # all at once, or it would be parsed again for each piece
+            except (RecursionError, ValueError) as error:
+                raise _past_limit(line, error) from error
             else:
+                if end - position > 2 * limits.MAX_DEPTH:
+                    _check_limits(line, text[position:end].encode())
                 if not isinstance(element, dict):
                     raise not_an_event(line, f"found {json.dumps(element)[:80]} where an operation should be")
                 yield line, element
@@ -121,7 +136,7 @@ def _elements(stream: BinaryIO, parse: Callable[[str, int], tuple[Any, int]]) ->
             if position < len(text):
                 raise not_an_event(line, f"found {text[position]} where an operation should be")
             return
-        piece = stream.read(_PIECE_BYTES)
+        piece = stream.read(wanted)
         more = bool(piece)
         text, position = text[position:], 0
         try:
@@ -129,6 +144,25 @@ def _elements(stream: BinaryIO, parse: Callable[[str, int], tuple[Any, int]]) ->
         except UnicodeDecodeError as error:
             at = line + text.count("\n") + error.object.count(b"\n", 0, error.start)
             raise not_an_event(at, not_utf8(error.object[error.start])) from error
+        if wanted > _PIECE_BYTES:
+            encoded = text.encode()
+            if len(encoded) > limits.MAX_EVENT_BYTES and not limits.is_closed(
+                encoded[: limits.MAX_EVENT_BYTES]
+            ):
+                raise not_an_event(line, f"{limits.TOO_LARGE}, or lacks a closing bracket or quote")
+
+
+def _check_limits(line: int, element: bytes) -> None:
+    if len(element) > limits.MAX_EVENT_BYTES:
+        raise not_an_event(line, limits.TOO_LARGE)
+    if limits.too_deep(element):
+        raise not_an_event(line, limits.TOO_DEEP)
+
+
+def _past_limit(line: int, error: RecursionError | ValueError) -> HistoryError:
+    return not_an_event(
+        line, limits.TOO_DEEP if isinstance(error, RecursionError) else limits.TOO_MANY_DIGITS
+    )
 
 
 def not_utf8(byte: int) -> str:
@@ -137,7 +171,7 @@ def not_utf8(byte: int) -> str:
 
 
 def _refuse_constant(name: str) -> Any:
-    raise edn.EdnError(f"JSON is malformed: it has no {name}", 0)
+    raise edn.EdnError(f"JSON is malformed: {name} is not allowed", 0)
 
 
 def not_an_event(line: int, why: str) -> HistoryError:

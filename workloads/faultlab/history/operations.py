@@ -9,7 +9,7 @@ What one process did earlier came earlier. Between processes time says who came 
 only where times are equal.
 """
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Any, Literal
 
 import msgspec
@@ -93,8 +93,8 @@ class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True)
         return f"process {self.process}, {what} (event {self.index})"
 
 
-def pair_events(events: Iterable[Event]) -> list[Operation]:
-    """The operations of all clients, in order of their invocations.
+def pair_events(events: Iterable[Event], *, ignore: Container[str] = ()) -> list[Operation]:
+    """The operations of all clients, in order of their invocations, except those whose `f` is in `ignore`.
 
     Operations still open at the end are `info`. Passed over is what neither invokes nor completes a
     client's operation: the nemesis, and processes with a name that only ever say `info`. Raises HistoryError
@@ -107,6 +107,8 @@ def pair_events(events: Iterable[Event]) -> list[Operation]:
     watchers: dict[int | str, int] = {}
     """Processes that have said `info` without having asked for anything, and where they first did."""
     for number, event in enumerate(events, start=1):
+        if event.f in ignore:
+            continue
         process = event.process
         if isinstance(process, str):
             if process == NEMESIS:

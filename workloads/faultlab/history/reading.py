@@ -6,7 +6,6 @@ number or missing, no times, EDN) becomes a record first, and the record an even
 
 import io
 import json
-import math
 import re
 from bisect import bisect_right
 from collections.abc import Iterator
@@ -15,8 +14,10 @@ from typing import Any
 
 import msgspec
 
+from faultlab.history import limits
 from faultlab.history.events import Event, HistoryError
-from faultlab.history.forms import not_an_event, not_utf8, reader_of
+from faultlab.history.forms import edn_records, not_an_event, not_utf8, numbered_lines, reader_of
+from faultlab.history.indexed import in_index_order
 from faultlab.history.operations import NEMESIS
 from faultlab.history.source import DAMAGED, open_plain
 
@@ -24,7 +25,7 @@ _decoder = msgspec.json.Decoder(Event)
 _TYPES = ("invoke", "ok", "fail", "info")
 _CLOCKS = {int: "whole nanoseconds", float: "seconds with a decimal point", type(None): "missing"}
 _NS = 1_000_000_000
-_LAST_COMMA = re.compile(rb'("(?:[^"\\]|\\.)*")|,(?=\s*[}\]])')
+_LAST_COMMA = re.compile(rb'("[^"\\]*(?:\\.[^"\\]*)*"?)|,(?=\s*[}\]])')
 
 
 class HistoryReader:
@@ -55,12 +56,14 @@ class HistoryReader:
             with open_plain(self._path) as stream:
                 shift = 0
                 for count, (line, event) in enumerate(self._events(stream), start=1):
+                    if abs(event.time) + event.uncertainty_ns > limits.MAX_TIME_NS:
+                        raise not_an_event(line, limits.TIME_OUT_OF_RANGE)
                     if line - count != shift:
                         shift = line - count
                         self._shifts.append((count, shift))
                     yield event
         except DAMAGED as error:
-            raise HistoryError(f"{self.name}: the packed file is cut off or damaged: {error}") from error
+            raise HistoryError(f"{self.name}: the compressed file is cut off or damaged: {error}") from error
         except HistoryError as error:
             separator = ", " if str(error).startswith("line ") else ": "
             raise HistoryError(f"{self.name}{separator}{error}") from error
@@ -69,13 +72,19 @@ class HistoryReader:
         read = reader_of(stream.peek())
         if read is None:
             yield from self._lines(stream)
-            return
-        for line, record in read(stream):
-            yield line, self._event(line, record)
+        elif read is edn_records:
+            yield from in_index_order(
+                (line, self._event(line, record), record.get("index")) for line, record in read(stream)
+            )
+        else:
+            for line, record in read(stream):
+                yield line, self._event(line, record)
 
     def _lines(self, stream: io.BufferedReader) -> Iterator[tuple[int, Event]]:
         decode, keys = _decoder.decode, self._keys
-        for number, line in enumerate(stream, start=1):
+        for number, line in numbered_lines(stream):
+            if len(line) > 2 * limits.MAX_DEPTH and limits.too_deep(line):
+                raise not_an_event(number, limits.TOO_DEEP)
             try:
                 event = decode(line)
             except (msgspec.DecodeError, UnicodeDecodeError) as error:
@@ -91,6 +100,10 @@ class HistoryReader:
 
     def _event(self, line: int, record: dict[str, Any]) -> Event:
         """The event that a record stands for."""
+        try:
+            msgspec.json.encode(record)
+        except UnicodeEncodeError as invalid:
+            raise not_an_event(line, "a string has half a surrogate pair, which is not Unicode") from invalid
         process, kind, f = (record.get(name) for name in ("process", "type", "f"))
         if isinstance(process, float) and process.is_integer():
             process = int(process)  # what pandas makes of whole numbers beside missing ones
@@ -129,13 +142,13 @@ class HistoryReader:
         if time is None and process == NEMESIS:
             return self._last_time
         if isinstance(time, str) and time.isdecimal():
+            if len(time) > len(str(limits.MAX_TIME_NS)):
+                raise not_an_event(line, limits.TIME_OUT_OF_RANGE)
             time = int(time)  # what JavaScript makes of whole numbers beyond 2 ** 53
-        if (
-            isinstance(time, bool)
-            or not isinstance(time, int | float | None)
-            or time in (math.inf, -math.inf)
-        ):
+        if isinstance(time, bool) or not isinstance(time, int | float | None):
             raise _wrong(line, {"time": time}, "time", "nanoseconds as a whole number")
+        if time is not None and abs(time) > limits.MAX_TIME_NS:
+            raise not_an_event(line, limits.TIME_OUT_OF_RANGE)
         self._tell_clock(line, time)
         if time is None:
             self._last_time += 1
@@ -161,12 +174,14 @@ def _record(number: int, line: bytes, error: msgspec.DecodeError | UnicodeDecode
             # Strings are matched first, so that no comma inside one is taken.
             record = msgspec.json.decode(_LAST_COMMA.sub(lambda match: match[1] or b"", text))
     except msgspec.DecodeError as malformed:
+        if "out of range" in str(malformed):
+            raise not_an_event(number, limits.TOO_MANY_DIGITS) from error
         if not text.endswith(b"}") and text.startswith(b"{"):
             why = f"the line ends inside an object ({malformed}); if the recording was cut off, leave it out"
             raise not_an_event(number, why) from error
         raise not_an_event(number, str(malformed)) from error
     except UnicodeDecodeError as malformed:
-        raise not_an_event(number, not_utf8(text[malformed.start])) from error
+        raise not_an_event(number, not_utf8(malformed.object[malformed.start])) from error
     if not isinstance(record, dict):
         raise not_an_event(number, f"found {_as_json(record)[:80]}; write one JSON object for each event")
     return record
@@ -179,7 +194,7 @@ def _wrong(line: int, record: dict[str, Any], name: str, what: str) -> HistoryEr
 
 def _two_keys(line: int, key: str | None) -> HistoryError:
     return not_an_event(
-        line, f'both "{key}" and {key} are keys in this history; write a key always in the same way'
+        line, f'both "{key}" and {key} are keys in this history; always write a key the same way'
     )
 
 

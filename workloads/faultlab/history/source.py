@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, BinaryIO, cast
 
 from faultlab.history.events import HistoryError
+from faultlab.history.limits import MAX_COMPRESSION_LAYERS
 
 _PIECE_BYTES = 1 << 16
 _MARKS = (
@@ -36,17 +37,19 @@ def open_plain(path: Path | None) -> Iterator[io.BufferedReader]:
         yield _plain(file)
 
 
-def _plain(stream: BinaryIO) -> io.BufferedReader:
+def _plain(stream: BinaryIO, layers: int = 0) -> io.BufferedReader:
+    if layers > MAX_COMPRESSION_LAYERS:
+        raise HistoryError(f"it has more layers of compression than the limit of {MAX_COMPRESSION_LAYERS}")
     head = stream.read(_PIECE_BYTES)
     whole = _buffered(_from(head, stream))
     if head.startswith(b"\x1f\x8b"):
-        return _plain(cast(BinaryIO, gzip.GzipFile(fileobj=whole)))
+        return _plain(cast(BinaryIO, gzip.GzipFile(fileobj=whole)), layers + 1)
     if head.startswith(b"\x28\xb5\x2f\xfd"):
-        return _plain(_unpacked_zstd(whole))
+        return _plain(_unpacked_zstd(whole), layers + 1)
     if head.startswith(b"\xfd7zXZ\x00"):
-        return _plain(cast(BinaryIO, lzma.open(whole)))
+        return _plain(cast(BinaryIO, lzma.open(whole)), layers + 1)
     if head.startswith(b"BZh"):
-        return _plain(cast(BinaryIO, bz2.open(whole)))
+        return _plain(cast(BinaryIO, bz2.open(whole)), layers + 1)
     encoding, mark = _encoding(head)
     if encoding == "utf-8":
         whole.read(mark)
@@ -63,9 +66,18 @@ def _unpacked_zstd(stream: io.BufferedReader) -> BinaryIO:
         from backports import zstd
     except ImportError as error:
         raise HistoryError(
-            "it is packed with zstd, which needs the package backports.zstd; install it, or run zstd -d"
+            "it is compressed with zstd, which needs backports.zstd; install it, or run zstd -d"
         ) from error
-    return cast(BinaryIO, zstd.open(stream))
+
+    def pieces() -> Iterator[bytes]:
+        try:
+            with zstd.open(stream) as unpacked:
+                while piece := unpacked.read(_PIECE_BYTES):
+                    yield piece
+        except zstd.ZstdError as error:
+            raise HistoryError(f"the compressed file is cut off or damaged: {error}") from error
+
+    return _buffered(pieces())
 
 
 def _encoding(head: bytes) -> tuple[str, int]:

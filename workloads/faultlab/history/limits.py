@@ -1,0 +1,47 @@
+"""Limits on one event of a history, and scans that enforce them without parsing it (docs/limits.md)."""
+
+import math
+import re
+from itertools import accumulate, takewhile
+from typing import Final
+
+MAX_EVENT_BYTES: Final = 4 << 20
+MAX_DEPTH: Final = 100
+"""Far below Python's recursion limit, so that every value can be compared and printed."""
+MAX_TIME_NS: Final = 10**30
+MAX_COMPRESSION_LAYERS: Final = 4
+
+TOO_LARGE: Final = f"it is larger than the limit of {MAX_EVENT_BYTES >> 20} MiB for one event"
+TOO_DEEP: Final = f"it is nested deeper than the limit of {MAX_DEPTH} levels"
+TOO_MANY_DIGITS: Final = "a number is past the limit of 4,300 digits (1e308 with a decimal point or exponent)"
+"""Python's own limits, which all three parsers inherit."""
+TIME_OUT_OF_RANGE: Final = "a time is past the limit of 1e30 nanoseconds"
+
+_STRING_OR_COMMENT: Final = re.compile(rb'"[^"]*"?|;[^\n]*')
+_STEPS: Final = bytes.maketrans(b"[{(]})", b"\x01\x01\x01\xff\xff\xff")
+_NO_BRACKETS: Final = bytes(set(range(256)) - set(b"[{(]})"))
+
+
+def finite_float(text: str) -> float:
+    """Raises ValueError on overflow, as `int` does: all such numbers would compare as equal."""
+    if math.isinf(value := float(text)):
+        raise ValueError(TOO_MANY_DIGITS)
+    return value
+
+
+def too_deep(text: bytes) -> bool:
+    """Whether the first collection of a JSON or EDN text is nested deeper than MAX_DEPTH."""
+    if len(text.translate(None, _NO_BRACKETS)) <= MAX_DEPTH:
+        return False
+    return max(takewhile(bool, accumulate(_depth_changes(text))), default=0) > MAX_DEPTH
+
+
+def is_closed(text: bytes) -> bool:
+    """Whether the first collection of a JSON or EDN text ends within it."""
+    return 0 in accumulate(_depth_changes(text))
+
+
+def _depth_changes(text: bytes) -> memoryview:
+    """1 for each opening bracket and -1 for each closing one. No Python loop: the text may be megabytes."""
+    unescaped = text.replace(b"\\\\", b"").replace(b'\\"', b"")
+    return memoryview(_STRING_OR_COMMENT.sub(b"", unescaped).translate(_STEPS, _NO_BRACKETS)).cast("b")
