@@ -148,3 +148,18 @@ def test_what_cannot_be_judged_is_2_with_the_reason(
 def test_a_directory_is_no_history(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert ran(tmp_path, "register")[0] == 2
     assert "cannot be read" in capsys.readouterr().err
+
+
+def test_control_characters_are_printed_as_escapes(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    odd, path = "\x1b[31m\x9b\x7f[/bold]\nvalid: é", tmp_path / "h"
+    write_events(
+        path, [Event(odd, "invoke", "read", odd, None, 1, member=odd), Event(odd, "ok", "read", odd, odd, 2)]
+    )
+    table, document = ran(path, "register")[1], ran(path, "register", as_json=True)[1]
+    assert ran(path, "mutex")[0] == 2
+    for text in (table, document, capsys.readouterr().err):
+        assert r"\u001b[31m\u009b\u007f[/bold]\nvalid: é" in text
+        assert all(line.isprintable() and not line.startswith("valid") for line in text.split("\n"))
+    assert json.loads(document)["key"] == odd

@@ -5,6 +5,7 @@ connections so gives a wrong history of a store that may be right.
 """
 
 import math
+import re
 import time
 from collections.abc import Sequence
 
@@ -16,6 +17,8 @@ from faultlab.history.operations import Operation
 
 _BUDGET = 2_000
 _TIME_S = 1.0
+_NOT_HELD = re.compile(r"not[-_ ]?(held|(lock[-_ ]?)?owne[rd])", re.IGNORECASE)
+"""Errors by which a lock service refuses a release for certain."""
 
 
 def likely_cause(
@@ -36,6 +39,8 @@ def likely_cause(
             continue
         if time.monotonic() > deadline:
             return None
+        if _is_plain_refusal(suspect, window):
+            continue
         happened = msgspec.structs.replace(suspect, outcome="info", end=None, result=None)
         trial = sorted([*window, happened], key=lambda operation: operation.start)
         searches = [model.search(trial)] if from_start else model.searches_from_any(trial)
@@ -45,3 +50,18 @@ def likely_cause(
                 "recorded as fail, which says that it certainly did not happen; write info where it may have"
             )
     return None
+
+
+def _is_plain_refusal(suspect: Operation, window: Sequence[Operation]) -> bool:
+    """Whether it is a lock operation that nothing suggests took effect.
+
+    Any extra release would explain two holders, so only a holder's own is suspect. An acquire is suspect only
+    if its process went on to release the lock.
+    """
+    if suspect.f not in ("acquire", "release"):
+        return False
+    own = sorted((op for op in window if op.process == suspect.process), key=lambda op: op.index)
+    if suspect.f == "acquire":
+        return [op.f for op in own if op.index > suspect.index][:1] != ["release"]
+    holds = [op.f for op in own if op.index < suspect.index][-1:] == ["acquire"]
+    return not holds or bool(_NOT_HELD.search(suspect.error or ""))

@@ -13,11 +13,13 @@ from faultlab.checker.kv import KvModel
 from faultlab.checker.mixed import MixedModel
 from faultlab.checker.models import Model, MutexModel, RegisterModel, Search
 from faultlab.checker.order import certain_times, in_order_of_lines, is_open, overlaps
+from faultlab.checker.owners import OwnerAwareMutexModel, foreign_release
 from faultlab.checker.partition import partition
 from faultlab.checker.result import CheckResult, Verdict
 from faultlab.checker.stale import StaleReadsModel
 from faultlab.checker.window import Window, find_window
 from faultlab.checker.write_once import WriteOnceModel
+from faultlab.contract.locks import CONTENTS, LOST, WAIT
 from faultlab.history.events import Event
 from faultlab.history.keyed import with_keys
 from faultlab.history.operations import Operation, pair_events
@@ -32,10 +34,14 @@ MODELS: dict[str, Model] = {
         MixedModel(),
         MutexModel(),
         FencedMutexModel(),
+        OwnerAwareMutexModel(),
         StaleReadsModel(),
         WriteOnceModel(),
     )
 }
+
+_AROUND_LOCKS = frozenset({"enter", "guarded", WAIT, LOST, CONTENTS})
+"""What the lab's lock clients record besides acquire and release. None of it changes the lock."""
 
 _FIRST_BUDGET = 50_000
 _LARGEST_BUDGET = 400_000
@@ -86,7 +92,8 @@ def check(
     chosen = MODELS.get(model)
     if chosen is None:
         raise UnknownModelError(f"there is no model {model!r}; there are {', '.join(sorted(MODELS))}")
-    operations = certain_times(with_keys(pair_events(events)))
+    is_lock = isinstance(chosen, MutexModel | FencedMutexModel)
+    operations = certain_times(with_keys(pair_events(events, ignore=_AROUND_LOCKS if is_lock else ())))
     tasks = [_Task(name, part) for name, part in partition(operations, chosen)]
     keys = len(tasks)
 
@@ -119,7 +126,13 @@ def check(
         budget = min(2 * budget, _LARGEST_BUDGET)
     if coarse:
         return result("unknown", _TOO_COARSE.format(", ".join(task.name for task in coarse[:5])))
-    return result("valid", f"{operations_of(len(operations))} on {keys} key{'s' * (keys != 1)} have an order")
+    message = f"{operations_of(len(operations))} on {keys} key{'s' * (keys != 1)} have an order"
+    if isinstance(chosen, MutexModel) and (release := foreign_release(operations)):
+        message += (
+            f", but process {release.process} released a lock that it had not acquired (event "
+            f"{release.index}); mutex allows that, so check with owner-aware-mutex if your lock does not"
+        )
+    return result("valid", message)
 
 
 def _turn(

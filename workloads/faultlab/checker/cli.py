@@ -1,5 +1,7 @@
 """`faultlab check FILE --model M`: the verdict and an invalid history's window, as text or JSON."""
 
+import json
+import re
 import sys
 from pathlib import Path
 from typing import TextIO
@@ -17,6 +19,8 @@ from faultlab.history.reading import HistoryReader
 EXIT_CODES = {"valid": 0, "invalid": 1, "unknown": 2}
 _BAR = 44
 _MOST_ROWS = 60
+_CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
+"""Characters that command a terminal, break a line or reverse its direction."""
 
 
 def run(path: Path, model: str, time_limit_s: float, as_json: bool, out: TextIO) -> int:
@@ -43,7 +47,7 @@ def run(path: Path, model: str, time_limit_s: float, as_json: bool, out: TextIO)
     if not result.operations:
         return _failed(f"{events.name}: there is no operation in it, which proves nothing", as_json, out)
     if as_json:
-        print(msgspec.json.encode(result).decode(), file=out)
+        print(_escaped(msgspec.json.encode(result).decode()), file=out)
     else:
         print(render(result), file=out)
     return EXIT_CODES[result.result]
@@ -51,9 +55,9 @@ def run(path: Path, model: str, time_limit_s: float, as_json: bool, out: TextIO)
 
 def _failed(why: str, as_json: bool, out: TextIO) -> int:
     if as_json:
-        print(msgspec.json.encode({"result": "unknown", "error": why}).decode(), file=out)
+        print(json.dumps({"result": "unknown", "error": why}, separators=(",", ":")), file=out)
     else:
-        print(f"faultlab check: {why}", file=sys.stderr)
+        print(f"faultlab check: {_escaped(why)}", file=sys.stderr)
     return 2
 
 
@@ -62,11 +66,16 @@ def render(result: CheckResult) -> str:
     lines = [f"{result.result}: {result.message} (model {result.model}, {result.elapsed_ms / 1000:.2f} s)"]
     if result.window:
         lines += ["", *_table(result)]
-    return "\n".join(lines)
+    return "\n".join(map(_escaped, lines))
+
+
+def _escaped(text: str) -> str:
+    """With control characters as JSON escapes, so that a history's text cannot forge a line of output."""
+    return _CONTROL.sub(lambda found: json.dumps(found[0])[1:-1], text)
 
 
 def _table(result: CheckResult) -> list[str]:
-    shown = result.window[:_MOST_ROWS]
+    shown = result.window[-_MOST_ROWS:]  # a window ends with the operation that cannot be ordered
     first = min(operation.start for operation in shown)
     last = max(operation.start if operation.end is None else operation.end for operation in shown)
     digits = 3 if last - first >= 100_000 else 6
@@ -85,13 +94,14 @@ def _table(result: CheckResult) -> list[str]:
         )
         for operation in shown
     )
-    widths = [max(len(row[column]) for row in rows) for column in range(7)]
-    lines = ["  ".join([*map(str.ljust, row[:7], widths), row[7]]).rstrip() for row in rows]
+    cells = [[_escaped(cell) for cell in row] for row in rows]
+    widths = [max(len(row[column]) for row in cells) for column in range(7)]
+    lines = ["  ".join([*map(str.ljust, row[:7], widths), row[7]]).rstrip() for row in cells]
     if len(result.window) > len(shown):
-        lines.append(f"... and {len(result.window) - len(shown)} more (all of them with --json)")
+        lines.append(f"... and {len(result.window) - len(shown)} more before these (all of them with --json)")
     lines.append("")
     if result.window_from_start:
-        lines.append("order: places in the longest order that was found; - has none.")
+        lines.append("order: position in the longest valid order found; - means that it has no place there.")
     else:
         lines.append("What went before is left out: no state at all before these operations explains them.")
     return lines

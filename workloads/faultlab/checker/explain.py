@@ -9,6 +9,8 @@ from faultlab.checker.values import in_json
 from faultlab.history.operations import Operation
 
 _MOST_OPERATIONS = 60
+_MOST_LOCK_OPERATIONS = 1_000
+"""A lock's window keeps every hold before the clash, but they have hardly more than one order."""
 _MOST_CONFIGURATIONS = 20_000
 
 
@@ -22,14 +24,16 @@ class Attempt(NamedTuple):
 
 def longest_order(model: Model, window: Sequence[Operation]) -> Attempt | None:
     """The longest order of a window from the initial state; None where the window is too large to try."""
-    if len(window) > _MOST_OPERATIONS:
+    of_lock = all(operation.f in ("acquire", "release") for operation in window)
+    if len(window) > (_MOST_LOCK_OPERATIONS if of_lock else _MOST_OPERATIONS):
         return None
+    budget = _MOST_CONFIGURATIONS * _MOST_OPERATIONS // max(len(window), _MOST_OPERATIONS)
     initial = model.initial()
     after_others = links(window)
     best: tuple[int, tuple[int, ...], Hashable] = (-1, (), initial)
     seen: set[tuple[frozenset[int], Hashable]] = set()
     stack: list[tuple[tuple[int, ...], Hashable]] = [((), initial)]
-    while stack and len(seen) < _MOST_CONFIGURATIONS:
+    while stack and len(seen) < budget:
         order, state = stack.pop()
         placed = frozenset(order)
         if (placed, state) in seen:
@@ -48,6 +52,8 @@ def longest_order(model: Model, window: Sequence[Operation]) -> Attempt | None:
             after = model.step(state, window[place])
             if after is not None:
                 stack.append(((*order, place), after))
+    if stack and len(window) > _MOST_OPERATIONS:
+        return None
     left_out = [op for place, op in enumerate(window) if place not in best[1] and op.end is not None]
     stuck = min(left_out, key=lambda op: op.end or 0, default=None)
     return Attempt(tuple(window[place] for place in best[1]), best[2], stuck)

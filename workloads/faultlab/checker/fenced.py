@@ -5,13 +5,13 @@
 | acquire | | TOKEN, or [HOLD, TOKEN]: needs the lock free, and a token above the last |
 | release | that same | needs this hold to have the lock |
 
-A token of null is compared with nothing, so where all are null this is `mutex` with owners.
+A token of null is compared with nothing, so holds of [HOLD, null] make this `mutex` with owners.
 """
 
 from collections.abc import Hashable, Sequence
 from typing import Any, Final, NamedTuple
 
-from faultlab.checker.models import Search, refuse
+from faultlab.checker.models import Search, lock_keys, refuse
 from faultlab.checker.order import links
 from faultlab.checker.states import Call, StateSearch
 from faultlab.checker.values import freeze, in_json, thaw
@@ -41,13 +41,12 @@ class FencedMutexModel:
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
         """The lock's key, null where there is but one lock."""
-        if operation.f not in ("acquire", "release"):
-            raise refuse(operation, f"the model fenced-mutex knows acquire, release, not {operation.f}")
+        keys = lock_keys(self.name, operation)
         said = operation.result if operation.f == "acquire" else operation.value
         token = said[-1] if isinstance(said, list) and len(said) == 2 else said
         if not (token is None or isinstance(token, int)):
             raise refuse(operation, f"a hold is TOKEN or [HOLD, TOKEN] with a whole number, not {said!r}")
-        return (operation.key,)
+        return keys
 
     def reads_only(self, operation: Operation) -> bool:
         """None does."""
@@ -99,7 +98,9 @@ def _step(state: Any, kind: Any) -> Hashable | None:
         above = state.token is None or kind.token is None or kind.token > state.token
         if state.holder is not None or not above:
             return None
-        return _State(kind.hold or _SOMEBODY, state.token if kind.token is None else kind.token)
+        return _State(
+            _SOMEBODY if kind.hold is None else kind.hold, state.token if kind.token is None else kind.token
+        )
     known = state.holder != _SOMEBODY and kind.hold is not None
     if state.holder is None or (known and kind.hold != state.holder):
         return None

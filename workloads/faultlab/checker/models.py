@@ -90,6 +90,13 @@ def refuse(operation: Operation, why: str) -> HistoryError:
     return HistoryError(f"{operation.describe()}: {why}", operation.index)
 
 
+def lock_keys(model: str, operation: Operation) -> Sequence[str | None]:
+    """`Model.keys` for a lock: its key, which is null if there is only one lock."""
+    if operation.f not in ("acquire", "release"):
+        raise refuse(operation, f"the model {model} knows acquire, release, not {operation.f}")
+    return (operation.key,)
+
+
 class RegisterModel:
     """Registers: read (null at first), write, and where `cas` is true also cas of [expected, new]."""
 
@@ -210,10 +217,8 @@ class MutexModel(RegisterModel):
         super().__init__("mutex", cas=False)
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """The lock's key, null where there is but one lock."""
-        if operation.f not in ("acquire", "release"):
-            raise refuse(operation, f"the model mutex knows acquire, release, not {operation.f}")
-        return (operation.key,)
+        """See `lock_keys`."""
+        return lock_keys(self.name, operation)
 
     def _effect(self, operation: Operation) -> tuple[tuple[Any] | None, tuple[Any] | None]:
         return ((None,), ("held",)) if operation.f == "acquire" else (("held",), (None,))

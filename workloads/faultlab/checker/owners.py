@@ -1,0 +1,82 @@
+"""The model `owner-aware-mutex`: a lock that only the process that acquired it can release.
+
+After `info` a client continues as another process. So once an acquire or a holder's release has ended as
+`info`, any process may release that hold.
+"""
+
+from collections.abc import Hashable, Sequence
+from typing import Any, Final, NamedTuple
+
+from faultlab.checker.fenced import FencedMutexModel
+from faultlab.checker.models import Search, lock_keys
+from faultlab.checker.order import links
+from faultlab.checker.states import Call, StateSearch
+from faultlab.history.operations import Operation
+
+_FREE: Final = "free"
+_OWNER_UNKNOWN: Final = "held"
+_MAYBE_FREE: Final = "possibly released"
+
+
+class _Kind(NamedTuple):
+    acquires: bool
+    owned: str
+    """The state in which the operation's process holds the lock."""
+    certain: bool
+
+
+class OwnerAwareMutexModel(FencedMutexModel):
+    """One lock per key; free at first. The process identifies a hold, and values are ignored."""
+
+    name = "owner-aware-mutex"
+
+    def keys(self, operation: Operation) -> Sequence[str | None]:
+        """See `lock_keys`."""
+        return lock_keys(self.name, operation)
+
+    def search(self, operations: Sequence[Operation]) -> Search:
+        """From the free lock."""
+        calls = [Call(_kind(op), False, op.start, op.end) for op in operations]
+        return StateSearch(calls, _FREE, _step, links(operations))
+
+    def initial(self) -> Hashable:
+        """Free."""
+        return _FREE
+
+    def step(self, state: Any, operation: Operation) -> Hashable | None:
+        """Each state is its own description."""
+        return _step(state, _kind(operation))
+
+    def show(self, state: Any) -> str:
+        """Free or held, and by whom."""
+        return str(state)
+
+
+def foreign_release(operations: Sequence[Operation]) -> Operation | None:
+    """The first successful release by a process that had not acquired the lock."""
+    holders: set[tuple[str | None, int | str]] = set()
+    for operation in operations:
+        hold = (operation.key, operation.process)
+        if operation.outcome == "ok" and operation.f == "acquire":
+            holders.add(hold)
+        elif operation.outcome == "ok" and operation.f == "release":
+            if hold not in holders:
+                return operation
+            holders.remove(hold)
+    return None
+
+
+def _kind(operation: Operation) -> _Kind:
+    return _Kind(
+        operation.f == "acquire", f"held by process {operation.process!r}", operation.end is not None
+    )
+
+
+def _step(state: Any, kind: Any) -> Hashable | None:
+    if kind.acquires:
+        if state not in (_FREE, _MAYBE_FREE):
+            return None
+        return str(kind.owned) if kind.certain else _OWNER_UNKNOWN
+    if state not in (kind.owned, _OWNER_UNKNOWN, _MAYBE_FREE):
+        return None
+    return _FREE if kind.certain else _MAYBE_FREE
