@@ -70,7 +70,7 @@ spec:
             volumes:
               # No pod is deleted here. Where one may be, etcd needs a volumeClaimTemplate.
               - {name: data, emptyDir: {}}
-    # This is how the lab gets to know pods that it did not make.
+    # Tells the lab about pods that it did not create.
     - apiVersion: faultlab.dev/v1alpha1
       kind: ExistingSystem
       metadata: {name: etcd}
@@ -79,7 +79,7 @@ spec:
         speaks: etcd
   load:
     system: {kind: ExistingSystem, name: etcd}
-    # A third of the users is at home at each member, so the old leader has clients all the time.
+    # A third of the users connect to each member, so the old leader has clients all the time.
     users: 21
     # Failover is measured in milliseconds, by writes that succeed: that takes at least 200 a second.
     arrival: {mode: constantRate, operationsPerSecond: 500}

@@ -1,5 +1,5 @@
 # A member of etcd that is cut off goes on answering serializable reads, with old values. Such a read is answered by
-# whichever member is asked, without a word to the others: that is fast, and works through a cut. It is also how old
+# whichever member is asked, without asking the others: that is fast, and works through a cut. It is also how old
 # values get out.
 #
 #   faultlab run etcd-serializable-reads
@@ -71,7 +71,7 @@ spec:
             volumes:
               # No pod is deleted here. Where one may be, etcd needs a volumeClaimTemplate.
               - {name: data, emptyDir: {}}
-    # This is how the lab gets to know pods that it did not make.
+    # Tells the lab about pods that it did not create.
     - apiVersion: faultlab.dev/v1alpha1
       kind: ExistingSystem
       metadata: {name: etcd}
@@ -81,7 +81,7 @@ spec:
   load:
     system: {kind: ExistingSystem, name: etcd}
     reads: serializable
-    # A third of the users is at home at each member, so the old leader has readers all the time.
+    # A third of the users connect to each member, so the old leader has readers all the time.
     users: 12
     arrival: {mode: constantRate, operationsPerSecond: 200}
     mix: {read: 50, write: 35, cas: 15}

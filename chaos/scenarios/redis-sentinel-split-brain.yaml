@@ -22,7 +22,7 @@ spec:
           dir /data
           appendonly yes
           protected-mode no
-          # Let the next two count and run it again: a primary that hears of no replica takes no more writes after 1
+          # Uncomment the next two settings and run again: a primary without a replica takes no more writes after 1
           # to 2.5 s. What it acknowledged until then is gone all the same.
           # min-replicas-to-write 1
           # min-replicas-max-lag 1
@@ -114,7 +114,7 @@ spec:
               - {name: config, configMap: {name: redis}}
               # No pod is deleted here. Where one may be, Redis needs a volumeClaimTemplate.
               - {name: data, emptyDir: {}}
-    # This is how the lab gets to know pods that it did not make.
+    # Tells the lab about pods that it did not create.
     - apiVersion: faultlab.dev/v1alpha1
       kind: ExistingSystem
       metadata: {name: redis}
@@ -123,7 +123,7 @@ spec:
         speaks: redis
   load:
     system: {kind: ExistingSystem, name: redis}
-    # Each user asks the member where it is at home who the primary is. So a third of them stays with the old one.
+    # Each user asks its own member who the primary is, so a third of them stay with the old one.
     users: 12
     arrival: {mode: constantRate, operationsPerSecond: 100}
     # Lists keep everything that was appended, so whatever is missing in the end is lost.

@@ -18,8 +18,7 @@ def lock(
             "--backend",
             "-b",
             envvar="FAULTLAB_LOCK_BACKEND",
-            help="redis://HOST, redlock://A,B,C, etcd://HOST or raft://HOST, each with :PORT where it is "
-            "another.",
+            help="redis://HOST, redlock://A,B,C, etcd://HOST or raft://HOST, each with an optional :PORT.",
         ),
     ],
     lease: Annotated[
@@ -40,11 +39,13 @@ def lock(
         int, typer.Option("--conflict-exit-code", "-E", min=0, max=255, help="For -n and -w.")
     ] = CONFLICT,
 ) -> None:
-    """Run a command while holding a distributed lock, and end it when the lock is lost.
+    """Run a command while holding a distributed lock, and stop it if the lock is lost.
 
-    Exits as flock does: with the command's own code, 1 (or -E) if the lock could not be had in time, 69 if
-    the backend or the command cannot be used; and 75 if the lock was lost, the command then having been
-    ended. The command finds the fencing token, where the backend has one, in FAULTLAB_LOCK_TOKEN.
+    The lock is held until the command and every process that it started have ended.
+
+    Exits as flock does: with the command's own code, 1 (or -E) if the lock was not free in time, 69 if
+    the backend or the command cannot be used; and 75 if the lock was lost and the command was
+    stopped. The command finds the fencing token, where the backend has one, in FAULTLAB_LOCK_TOKEN.
     """
     from faultlab_cli.locking import run_locked
 

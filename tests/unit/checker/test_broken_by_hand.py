@@ -362,7 +362,7 @@ def test_operations_of_another_model_are_refused(model: str, row: Any, says: str
 
 
 def test_a_key_is_one_thing_only(history: History) -> None:
-    with pytest.raises(HistoryError, match="has made its key something else"):
+    with pytest.raises(HistoryError, match="uses the same key as another data type"):
         check(history((0, W, "1", 0, 1), (0, "append", "a,", 2, 3)), "mixed")
 
 

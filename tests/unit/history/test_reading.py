@@ -178,7 +178,7 @@ def test_keys_may_stand_in_the_values_as_by_jepsens_independent(tmp_path: Path) 
     reads = [Event(1, "invoke", "read", None, None, 9), Event(1, "ok", "read", None, [2, 6], 10)]
     assert check([*events, *reads], "register").keys == 1, "a register of lists"
     reads = [Event(1, "invoke", "read", None, [2, None], 9), Event(2, "invoke", "write", None, 3, 10)]
-    with pytest.raises(HistoryError, match=r'event 6\): its value is no \[key, value\].*"key"'):
+    with pytest.raises(HistoryError, match=r'event 6\): its value is not \[key, value\].*"key"'):
         check([*events, *reads], "register")
 
 
@@ -200,7 +200,7 @@ def test_keys_may_stand_in_the_values_as_by_jepsens_independent(tmp_path: Path) 
         (EDN[:-10], "line 7: .*the text ends inside an element"),
         (b"JEPSEN\0\0\0\1", "Jepsen's binary file; its history is in history.edn"),
         (gzip.compress(TEXT.encode())[:-20], "compressed file is cut off or damaged"),
-        ("time,process\n1,2\n", "line 1: not a history event"),
+        ("time,process\n1,2\n", "line 1: not a history event.* in 'time,process'"),
         ('{"a":' * 100_000, "line 1: not a history event"),
         ("[" * 100_000, "line 1: not a history event"),
         ("{:a " * 100_000, "line 1: not a history event"),

@@ -217,7 +217,7 @@ def test_what_is_no_etcd_is_told_with_what_to_write() -> None:
     with gateway(lambda *_: (200, HEADER)) as server:
         connect(server.port)
         server.version = {"version": "1.2"}
-        with pytest.raises(NotAsSaid, match="speaks HTTP, but is no etcd: correct port or speaks"):
+        with pytest.raises(NotAsSaid, match="speaks HTTP, but is not etcd: correct port or speaks"):
             connect(server.port)
     with serving(lambda _: None) as redis, pytest.raises(Unanswered, match="TLS"):
         connect(redis.port)

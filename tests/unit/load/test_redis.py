@@ -107,8 +107,8 @@ def test_a_refusal_is_definite_a_lost_answer_is_not_and_neither_is_sent_again(
 @pytest.mark.parametrize(
     ("greeting", "hint"),
     [
-        (b"HTTP/1.1 400 Bad Request\r\n\r\n", "is no Redis: it answers b'HTTP/1.1 400 Bad"),
-        (b"\x15\x03\x01\x00\x02\x02\x46", "is no Redis"),
+        (b"HTTP/1.1 400 Bad Request\r\n\r\n", "is not Redis: it answers b'HTTP/1.1 400 Bad"),
+        (b"\x15\x03\x01\x00\x02\x02\x46", "is not Redis"),
         (b"-NOAUTH HELLO must be called with the client already authenticated\r\n", "clientAuth"),
         (b"-DENIED Redis is running in protected mode\r\n", "protected-mode no"),
         (b"-ERR unknown command `HELLO`\r\n", "6.2 or later"),

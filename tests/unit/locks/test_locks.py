@@ -266,7 +266,7 @@ def test_a_holder_hears_in_time_that_its_lease_ends_though_it_still_waits_for_an
     with KeptHold(Silent(), hold, 0.6, on_lost, notice_s=0.3):  # type: ignore[arg-type]
         assert answers.wait(5)
     ((why, at),) = lost
-    assert "before its lease of 0.6 s was over" in why
+    assert "before its lease of 0.6 s expired" in why
     assert hold.valid_until - 0.3 <= at < hold.valid_until
 
 
@@ -349,15 +349,15 @@ def test_a_password_is_shown_to_each_server_and_a_wrong_one_named(tmp_path: Path
     [
         ("redlock://a,b", 1, "odd number"),
         ("redis://a,b", 1, "redlock://"),
-        ("etcd://a", 1, "no lease of less than 2 s"),
+        ("etcd://a", 1, "a lease of at least 2 s"),
         ("zookeeper://a", 1, "names no backend"),
-        ("redis://a:port", 1, "no address"),
+        ("redis://a:port", 1, "not an address"),
         ("redis://a?token=counted", 1, "tokens=counted and restarts=delayed"),
         ("raft://a?tokens=counted", 1, "no options"),
         ("redis://a/one", 1, "not a database number"),
         ("etcd://a/1", 2, "has no databases"),
         ("redis://me:secret@a:port", 1, r"'redis://\*\*\*@a:port'"),
-        ("redis://:6379", 1, "no address"),
+        ("redis://:6379", 1, "not an address"),
     ],
 )
 def test_what_cannot_be_a_lock_is_refused_with_what_to_write(url: str, lease_s: float, said: str) -> None:

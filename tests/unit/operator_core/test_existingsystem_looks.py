@@ -165,7 +165,7 @@ async def test_an_etcd_that_wants_a_user_is_asked_as_that_user(
             assert response.status == 200, await response.text()
     with pytest.raises(Unsuitable, match="asks for a user: write spec"):
         await looks(http, "etcd", port).knock(guest)
-    with pytest.raises(Unsuitable, match="does not take the username and password"):
+    with pytest.raises(Unsuitable, match="rejects the username and password"):
         await looks(http, "etcd", port, Login("root", "wrong")).knock(guest)
     asked = looks(http, "etcd", port, Login("root", "right"))
     await asked.knock(guest)
@@ -180,7 +180,7 @@ async def test_a_redis_that_wants_a_password_says_which_is_missing_or_wrong(
     guest = Guest("redis-0", HERE, ready=True)
     with pytest.raises(Unsuitable, match="asks for a password: write spec"):
         await looks(http, "redis", port).knock(guest)
-    with pytest.raises(Unsuitable, match="does not take the username and password"):
+    with pytest.raises(Unsuitable, match="rejects the username and password"):
         await looks(http, "redis", port, Login("default", "wrong")).knock(guest)
     await looks(http, "redis", port, Login("default", "right")).knock(guest)
 
@@ -191,13 +191,13 @@ async def test_what_speaks_something_else_is_named_with_what_to_write(
     port = free_port(HERE)
     await stores.redis(HERE, port)
     guest = Guest("x-0", HERE, ready=True, ports=("6379 (redis)",))
-    with pytest.raises(Unsuitable, match="is a Redis server's: write speaks: redis"):
+    with pytest.raises(Unsuitable, match="belongs to a Redis server: write speaks: redis"):
         await looks(http, "etcd", port).knock(guest)
     await stores.stop(HERE)
     with pytest.raises(Unsuitable, match=r"connection refused.*its containers name 6379 \(redis\)"):
         await looks(http, "redis", port).knock(guest)
     await stores.etcd([HERE], port)
-    with pytest.raises(Unsuitable, match="is an etcd server's: write speaks: etcd"):
+    with pytest.raises(Unsuitable, match="belongs to an etcd server: write speaks: etcd"):
         await looks(http, "redis", port).knock(guest)
 
 

@@ -40,7 +40,7 @@ def model_of(operations: Sequence[Operation]) -> Model:
     chosen = _BY_F[changes[0].f]
     for operation in changes:
         if _BY_F[operation.f] is not chosen:
-            raise refuse(operation, f"{changes[0].describe()} has made its key something else")
+            raise refuse(operation, f"{changes[0].describe()} uses the same key as another data type")
     return chosen
 
 

@@ -27,7 +27,7 @@ def with_keys(operations: Sequence[Operation]) -> Sequence[Operation]:
             return operations
     elif odd is not None:
         raise HistoryError(
-            f"{odd.describe()}: its value is no [key, value], but {evidence.describe()} has one; write "
+            f"{odd.describe()}: its value is not [key, value], but {evidence.describe()} has one; write "
             'the key of every operation as "key"',
             odd.index,
         )
@@ -51,15 +51,15 @@ def _split(operation: Operation, names: dict[str, Any]) -> Operation:
     name = str(key)
     if type(names.setdefault(name, key)) is not type(key):
         raise HistoryError(
-            f"{operation.describe()}: both the text {name!r} and {name} are keys; write a key always "
-            "in the same way",
+            f"{operation.describe()}: both the text {name!r} and {name} are keys; always write a key "
+            "the same way",
             operation.index,
         )
     result = operation.result
     if result is not None:
         if not isinstance(result, list) or len(result) != 2 or result[0] != key:
             raise HistoryError(
-                f"{operation.describe()}: asked of key {name}, but answers {result!r}", operation.index
+                f"{operation.describe()}: was invoked on key {name}, but returned {result!r}", operation.index
             )
         result = result[1]
     return msgspec.structs.replace(operation, key=name, value=value, result=result)

@@ -179,7 +179,7 @@ def _record(number: int, line: bytes, error: msgspec.DecodeError | UnicodeDecode
         if not text.endswith(b"}") and text.startswith(b"{"):
             why = f"the line ends inside an object ({malformed}); if the recording was cut off, leave it out"
             raise not_an_event(number, why) from error
-        raise not_an_event(number, str(malformed)) from error
+        raise not_an_event(number, f"{malformed} in {text[:80].decode(errors='replace')!r}") from error
     except UnicodeDecodeError as malformed:
         raise not_an_event(number, not_utf8(malformed.object[malformed.start])) from error
     if not isinstance(record, dict):

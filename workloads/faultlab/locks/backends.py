@@ -34,14 +34,14 @@ def _redlock(
     **login: Any,
 ) -> Locker:
     if sys.platform == "win32":
-        raise LockError("locks on Redis need poll(2), which Windows has not: use etcd:// or raft://")
+        raise LockError("locks on Redis need poll(2), which Windows lacks: use etcd:// or raft://")
     from faultlab.locks.redlock import UPTIME, Redlock
     from faultlab.locks.servers import Servers
 
     if len(addresses) % 2 == 0:
         raise LockError(
-            f"Redlock wants an odd number of servers, and there are {len(addresses)}: with one less it "
-            "outlives the loss of as many, and with one more of another"
+            f"Redlock needs an odd number of servers, not {len(addresses)}: one fewer would "
+            "tolerate as many failures, and one more would tolerate another"
         )
     servers = Servers(addresses, timeout_s, greeting=UPTIME if delayed_restart else (), **login)
     return Redlock(servers, count=count, delayed_restart=delayed_restart)
@@ -92,7 +92,7 @@ def locker(url: str, lease_s: float, timeout_s: float | None = None) -> Locker:
         raise LockError(f"{shown!r} names no backend: write one like {examples}")
     if lease_s < backend.shortest_lease_s:
         raise LockError(
-            f"{scheme}:// has no lease of less than {backend.shortest_lease_s:g} s: {lease_s:g} is asked for"
+            f"{scheme}:// needs a lease of at least {backend.shortest_lease_s:g} s, not {lease_s:g} s"
         )
     rest, _, query = rest.partition("?")
     login, at, hosts = rest.rpartition("@")
@@ -126,7 +126,7 @@ def _options(query: str, backend: Backend, scheme: str) -> dict[str, bool]:
     for option in given:
         if option not in backend.options:
             known = " and ".join(backend.options) or "no options"
-            raise LockError(f"{scheme}:// has {known}, and not {option!r}")
+            raise LockError(f"{scheme}:// does not know {option!r}: it takes {known}")
     return {backend.options[option]: True for option in given}
 
 
@@ -137,5 +137,5 @@ def _address(text: str, port: int, url: str) -> tuple[str, int]:
         host, given = text, str(port)
     host = host.removeprefix("[").removesuffix("]")
     if not host or not re.fullmatch(r"[0-9]{1,5}", given) or not 0 < int(given) < 65536:
-        raise LockError(f"{text!r} in {url!r} is no address: write HOST or HOST:PORT")
+        raise LockError(f"{text!r} in {url!r} is not an address: write HOST or HOST:PORT")
     return host, int(given)

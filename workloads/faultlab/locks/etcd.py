@@ -135,7 +135,7 @@ class EtcdLock:
         began, ttl_s, found = self._ask(both)
         if ttl_s <= 0 or [each.create_revision for each in found] != [hold.token]:
             raise Lost(
-                f"{hold.name} is not held any more: its {'key is gone' if ttl_s > 0 else 'lease is over'}"
+                f"{hold.name} is no longer held: its {'key is gone' if ttl_s > 0 else 'lease expired'}"
             )
         return hold._replace(valid_until=began + min(ttl_s, _ttl(lease_s)))
 
@@ -152,7 +152,7 @@ class EtcdLock:
             raise
         # Before its lease is over, the key can only have gone by a first request that was not answered.
         if not done and (self._unanswered == unanswered or time.monotonic() >= hold.valid_until):
-            raise Lost(f"{hold.name} is not held any more: its lease was over")
+            raise Lost(f"{hold.name} is no longer held: its lease expired")
         if self._last is not None and self._last.id == lease:
             if self._last.reusable:
                 self._spare = self._last
@@ -203,7 +203,7 @@ class EtcdLock:
         first = self._get(**_keys(name), limit=1, sort_order="ASCEND", sort_target="CREATE")
         done = client.transact([put, first], [absent], [self._get(key=key), first])
         if (ttl_s := left()) <= 0:
-            raise Lost(f"the lease was over while {name} was asked for")
+            raise Lost(f"the lease expired while acquiring {name}")
         own, owner = done.responses
         revision = done.header.revision if done.succeeded else own.response_range.kvs[0].create_revision
         return Place(key, revision, owner.response_range.kvs[0].create_revision, began + ttl_s)
@@ -221,7 +221,7 @@ class EtcdLock:
         done = client.transact([own, before])
         ours, earlier = (answer.response_range.kvs for answer in done.responses)
         if not ours:
-            raise Lost(f"the lease was over while {name} was waited for")
+            raise Lost(f"the lease expired while waiting for {name}")
         return {"key": earlier[0].key, "since": done.header.revision} if earlier else None
 
     def _get(self, **what: Any) -> Any:
@@ -273,7 +273,7 @@ class EtcdLock:
         except (self._grpc.RpcError, TimeoutError) as error:
             code = error.code() if isinstance(error, self._grpc.Call) else None
             if code is self._grpc.StatusCode.NOT_FOUND:
-                raise Lost("the lease is over") from error
+                raise Lost("the lease expired") from error
             self.close()
             self._endpoints.append(self._endpoints.pop(0))
             self._unanswered += 1
@@ -291,7 +291,7 @@ def _kept(client: EtcdClient, lease: Lease) -> float:
     """Until when it lasts, as `Hold` has it, now that it gets its whole time again."""
     began = time.monotonic()
     if (ttl_s := client.keep_alive(lease.id)()) <= 0:
-        raise Lost("the lease was over while its owner waited")
+        raise Lost("the lease expired while its owner waited")
     return began + ttl_s
 
 

@@ -85,7 +85,7 @@ class KeptHold:
             if time.monotonic() >= self._until:
                 self._tell(f"{name} was held for {self._at_most_s:g} s, which is the limit")
             elif time.monotonic() >= self.hold.valid_until - self._notice_s:
-                self._tell(f"{name} could not be extended before its lease of {self._lease_s:g} s was over")
+                self._tell(f"{name} could not be renewed before its lease of {self._lease_s:g} s expired")
 
     def _tell(self, why: str) -> None:
         with self._telling:

@@ -270,7 +270,7 @@ class _Place:
         return max(SHORTEST_PAUSE_S, min(of_this_turn_s + of_others_s, longest_s))
 
 
-_OVER: Final = "{} is not held any more: its lease was over"
+_OVER: Final = "{} is no longer held: its lease expired"
 
 
 def _answer(connection: Any) -> Any:

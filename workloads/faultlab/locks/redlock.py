@@ -104,7 +104,7 @@ class Redlock:
         self._if_mine(hold, EXTEND, _ms(lease_s))
         valid_until = began + _validity_s(lease_s)
         if time.monotonic() >= valid_until:
-            raise Lost(f"the lease of {hold.name} was over before a majority had extended it")
+            raise Lost(f"the lease of {hold.name} expired before a majority had renewed it")
         return hold._replace(valid_until=valid_until)
 
     def release(self, hold: Hold) -> None:
@@ -198,7 +198,7 @@ class Redlock:
             unknown = _unknown(answers)
             if done + len(unknown) >= self._quorum:
                 raise self._unsure(answers)
-            raise Lost(f"{hold.name} is not held any more: {done} of {len(answers)} servers know of it")
+            raise Lost(f"{hold.name} is no longer held: {done} of {len(answers)} servers still have it")
 
     def _without_young(self, answers: Sequence[Any], lease_s: float) -> list[Any]:
         """The answers, without those of servers that may have forgotten a lock that is still held."""

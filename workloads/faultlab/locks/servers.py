@@ -287,6 +287,6 @@ class _Line:
         assert self._socket is not None
         try:
             if self._socket.send(packed, socket.MSG_DONTWAIT) < len(packed):
-                self.lose("it takes nothing more")
+                self.lose("it has stopped reading")
         except OSError as error:
             self.lose(error.strerror or str(error))

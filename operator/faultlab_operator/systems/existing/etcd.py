@@ -24,11 +24,11 @@ _REFUSALS: Final = {
     ),
     "invalid user ID or password": (
         "PasswordWrong",
-        "does not take the username and password of spec.credentials: put the right ones into that Secret",
+        "rejects the username and password of spec.credentials: put the right ones into that Secret",
     ),
     "permission denied": (
         "NotPermitted",
-        "does not tell the user of spec.credentials how it is: `etcdctl user grant-role NAME root`, or put "
+        "denies its status to the user of spec.credentials: `etcdctl user grant-role NAME root`, or put "
         "another user into that Secret",
     ),
 }

@@ -102,7 +102,7 @@ class Looks:
         if not guest.ready:
             return f"{said}; its pod is not Ready yet"
         declared = f"; its containers name {', '.join(guest.ports)}" if guest.ports else ""
-        return f"{said}: write the port in spec.port that clients of {self.spec.speaks} use{declared}"
+        return f"{said}: set spec.port to the port that clients of {self.spec.speaks} use{declared}"
 
 
 def _why(error: Exception) -> str:

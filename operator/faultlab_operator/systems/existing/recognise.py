@@ -20,12 +20,12 @@ EACH_S: Final = 0.5
 """How long an answer to one question is waited for."""
 
 _ADVICE: Final[dict[Found, str]] = {
-    "redis": "is a Redis server's: write speaks: redis, or another port",
-    "etcd": "is an etcd server's: write speaks: etcd, or another port",
-    "http": "is some other HTTP server's: write the port in spec.port that clients of {speaks} use",
+    "redis": "belongs to a Redis server: write speaks: redis, or another port",
+    "etcd": "belongs to an etcd server: write speaks: etcd, or another port",
+    "http": "belongs to another HTTP server: set spec.port to the port that clients of {speaks} use",
     "tls": "takes TLS only, which the lab does not speak: have the server listen without TLS on another port "
     "as well, and write that in spec.port",
-    "unknown": "does not answer as {speaks} does: write the port in spec.port that clients of {speaks} use",
+    "unknown": "does not answer as {speaks} does: set spec.port to the port that clients of {speaks} use",
 }
 
 

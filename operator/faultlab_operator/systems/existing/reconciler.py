@@ -181,6 +181,6 @@ def _check_leader(system: ExistingSystem, guests: Sequence[Guest]) -> None:
     if system.spec.leader is not None and system.spec.leader not in names:
         raise Unsuitable(
             "UnknownLeader",
-            f"spec.leader: {system.spec.leader} is none of the members: write one of {', '.join(names)}, or "
-            "leave it out, and the members are asked",
+            f"spec.leader: {system.spec.leader} is not a member: write one of {', '.join(names)}, or "
+            "leave it out to ask the members",
         )

@@ -19,11 +19,11 @@ _REFUSALS: Final = {
     ),
     "-WRONGPASS": (
         "PasswordWrong",
-        "does not take the username and password of spec.credentials: put the right ones into that Secret",
+        "rejects the username and password of spec.credentials: put the right ones into that Secret",
     ),
     "-ERR invalid password": (
         "PasswordWrong",
-        "does not take the password of spec.credentials: put the right one into that Secret",
+        "rejects the password of spec.credentials: put the right one into that Secret",
     ),
     "-NOPERM": (
         "NotPermitted",
@@ -39,7 +39,7 @@ _REFUSALS: Final = {
 """By how the server's error begins: a reason, and what the server does and what to write."""
 
 _MODES: Final = {
-    "sentinel": "is a Sentinel, which holds no data: write the Redis servers' port in spec.port, mostly "
+    "sentinel": "is a Sentinel, which holds no data: write the Redis servers' port in spec.port, usually "
     "6379, and a selector without pods of Sentinels alone",
     "cluster": "is part of a Redis Cluster, which has several primaries, and the lab follows one: run the "
     "servers with `cluster-enabled no`",

@@ -58,7 +58,7 @@ class PodSelector(Model):
         default_factory=dict, max_length=16, description="Labels that every member has."
     )
     match_expressions: list[Requirement] = Field(
-        default_factory=list, max_length=8, description="What holds of every member's labels besides."
+        default_factory=list, max_length=8, description="Further conditions on every member's labels."
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -80,7 +80,7 @@ class Credentials(Model):
 
 
 class ExistingSystemSpec(Model):
-    """Which pods they are, and how they are talked to."""
+    """Which pods are the members, and how to connect to them."""
 
     selector: PodSelector
     speaks: Speaks = Field(
@@ -157,7 +157,7 @@ class ExistingSystem(Resource):
         Column("Speaks", ".spec.speaks", description="How clients talk to it."),
         Column("Leader", ".status.leader", description="Whom most members follow."),
         Column("Term", ".status.term", "integer", "That leader's.", wide=True),
-        Column("Members", ".status.readyMembers", description="Ready members of those that there are."),
+        Column("Members", ".status.readyMembers", description="Ready members out of all members."),
         Column("Message", '.status.conditions[?(@.type=="Ready")].message', wide=True),
         AGE,
     )

@@ -32,7 +32,7 @@ async def _reply(reader: asyncio.StreamReader) -> str:
     try:
         line = await reader.readline()
     except ValueError as error:
-        raise Strange("a line without an end") from error
+        raise Strange("an unterminated line") from error
     text = line.rstrip(b"\r\n").decode(errors="replace")
     if line[:1] == b"$" and text[1:].isdigit() and int(text[1:]) <= LONGEST_REPLY:
         try:

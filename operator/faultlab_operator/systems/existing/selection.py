@@ -99,7 +99,7 @@ def find_guests(system: ExistingSystem, pods: Sequence[Pod], makers: Sequence[Ma
     if len(found) > MOST_MEMBERS:
         raise Unsuitable(
             "TooManyMembers",
-            f"more than {MOST_MEMBERS} pods have the labels {in_words(selector)}, and a system has no more "
+            f"more than {MOST_MEMBERS} pods have the labels {in_words(selector)}, which is too many "
             "members: add a label to spec.selector that only its members have",
         )
     return sorted(

@@ -571,7 +571,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: Which pods they are, and how they are talked to.
+            description: Which pods are the members, and how to connect to them.
             properties:
               selector:
                 description: Which pods of this namespace are the members, as in a Deployment's selector.
@@ -589,7 +589,7 @@ spec:
                     type: object
                   matchExpressions:
                     default: []
-                    description: What holds of every member's labels besides.
+                    description: Further conditions on every member's labels.
                     items:
                       description: One condition on a label, as in a Deployment's selector.
                       properties:
@@ -817,7 +817,7 @@ spec:
     - name: Members
       type: string
       jsonPath: .status.readyMembers
-      description: Ready members of those that there are.
+      description: Ready members out of all members.
     - name: Message
       type: string
       jsonPath: .status.conditions[?(@.type=="Ready")].message

@@ -22,7 +22,7 @@ def problem_of(config: LoadConfig) -> str | None:
     """What of a load cannot be said to its members, with what can; None where there is nothing."""
     dialect = DIALECTS.get(config.speaks)
     if dialect is None:
-        return f"speaks: nothing is known of {config.speaks}; write one of {', '.join(DIALECTS)}"
+        return f"speaks: {config.speaks} is not supported; write one of {', '.join(DIALECTS)}"
     weights: dict[str, int] = msgspec.structs.asdict(config.mix)
     lacking = [f for f, weight in weights.items() if weight and f not in dialect.operations]
     if lacking:

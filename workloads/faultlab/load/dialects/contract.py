@@ -32,7 +32,7 @@ WANTS_LOGIN: Final = (
     "wants a login: name a Secret with username and password in the load's clientAuth, or in the "
     "ExistingSystem's credentials"
 )
-REFUSES_LOGIN: Final = "refuses the login: correct username and password in the Secret that is named for it"
+REFUSES_LOGIN: Final = "refuses the login: correct username and password in its Secret"
 
 
 class Gone(NotSent):

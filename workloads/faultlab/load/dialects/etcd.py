@@ -153,7 +153,7 @@ class Connection(TcpConnection):
         try:
             _, document = self._exchange("GET", "/version", None, deadline)
             if not document.etcdserver:
-                raise NotAsSaid(f"{self._name} speaks HTTP, but is no etcd: correct port or speaks")
+                raise NotAsSaid(f"{self._name} speaks HTTP, but is not etcd: correct port or speaks")
             probe = {"key": "AA==", "serializable": True}
             status, document = self._exchange("POST", "/v3/kv/range", probe, deadline)
             if status == 404:
@@ -164,7 +164,7 @@ class Connection(TcpConnection):
             if self._logged_in.login is None and document.message == "etcdserver: user name is empty":
                 raise NotAsSaid(f"{self._name} {WANTS_LOGIN}")
         except Indefinite as error:
-            hint = "it may want TLS, which the load does not speak, or be no etcd"
+            hint = "it may want TLS, which the load does not speak, or may not be etcd"
             raise Unanswered(f"{self._name} does not answer as etcd does ({error}): {hint}") from error
         self._token(deadline)
 
@@ -174,7 +174,7 @@ class Connection(TcpConnection):
         if logged_in.login is None or logged_in.token is not None:
             return logged_in.token or ""
         if not logged_in.lock.acquire(timeout=max(deadline - time.monotonic(), 0)):
-            raise NotSent("another client did not get in either in this time")
+            raise NotSent("timed out waiting for another client's login")
         try:
             if logged_in.token is None:
                 logged_in.token = self._log_in(logged_in.login, deadline)

@@ -94,7 +94,7 @@ class Connection(RespConnection):
             answer = self.exchange(command, deadline)
         except NotResp as error:
             raise NotAsSaid(
-                f"{self._name} is no Redis: it answers {error.received!r}; correct port or speaks"
+                f"{self._name} is not Redis: it answers {error.received!r}; correct port or speaks"
             ) from error
         except Indefinite as error:
             raise Unanswered(f"{self._name} does not answer as Redis does: {error}") from error
@@ -104,7 +104,7 @@ class Connection(RespConnection):
         if code in _LOGIN:
             raise NotAsSaid(f"{self._name} {_LOGIN[code]} ({answer})")
         if "unknown command" in str(answer):
-            raise NotAsSaid(f"{self._name} is no Redis of version 6.2 or later: {answer}")
+            raise NotAsSaid(f"{self._name} is not Redis 6.2 or later: {answer}")
         raise NotSent(f"{self._name} refuses {command[0]}: {answer}")
 
 
