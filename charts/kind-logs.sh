@@ -72,7 +72,7 @@ collect_logs() {
   keep kind-export.txt kind export logs "$folder/nodes" --name "$CLUSTER"
 
   if [ "$failures" -gt 0 ]; then
-    say "$failures of the questions had no answer (a pod without a previous life is one): $folder/failed.txt"
+    say "$failures commands failed (expected for previous logs of pods that never restarted): $folder/failed.txt"
   fi
   say "done after $SECONDS s"
 }

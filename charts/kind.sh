@@ -51,7 +51,7 @@ step() {
   fi
   printf 'failed after %d s\n' $((SECONDS - from))
   readable_log | tail -n 25 | sed 's/^/    /' >&2
-  say "  all of it: $LOG" >&2
+  say "  full log: $LOG" >&2
   return 1
 }
 
@@ -179,8 +179,8 @@ ensure_cluster() {
   fi
   cluster_answers || kind export kubeconfig --name "$CLUSTER" >>"$LOG" 2>&1 || true
   cluster_answers || fail "the cluster $CLUSTER is there, but its API does not answer (half made, or the machine was restarted)" \
-    "  make it anew:  make kind-down kind-up"
-  say "cluster $CLUSTER is there: upgrading what is in it"
+    "  recreate it:  make kind-down kind-up"
+  say "cluster $CLUSTER exists: upgrading it"
 }
 
 nodes_ready() { kubectl --context "$CONTEXT" wait --for=condition=Ready nodes --all --timeout=180s; }

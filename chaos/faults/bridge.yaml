@@ -9,5 +9,5 @@ spec:
   selector: {system: {kind: RaftCluster, name: demo}}
   topology:
     type: bridge
-    with: {role: follower}      # the member in the middle: one of the followers, by chance
+    with: {role: follower}      # the member in the middle: one of the followers, at random
   duration: 10s

@@ -7,5 +7,5 @@ spec:
   selector: {system: {kind: RaftCluster, name: demo}}
   topology:
     type: halves
-    with: {members: [demo-0]}   # on the smaller side; it is filled up by chance (seed: N to repeat it)
+    with: {members: [demo-0]}   # on the smaller side; it is filled up at random (seed: N to repeat it)
   duration: 10s

@@ -1,4 +1,4 @@
-# The leader stands still for 10 seconds: every thread of its container, as if the machine were frozen.
+# The leader is paused for 10 seconds: every thread of its container, as if the machine were frozen.
 apiVersion: faultlab.dev/v1alpha1
 kind: ProcessFault
 metadata: {name: pause-leader}

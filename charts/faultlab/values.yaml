@@ -68,9 +68,9 @@ artifacts:
     # -- StorageClass of the claim; empty means the cluster's default.
     storageClassName: ""
   keep:
-    # -- Most runs that are kept; the oldest finished ones go first.
+    # -- The maximum number of runs to keep; the oldest finished ones go first.
     runs: 100
-    # -- Most that all runs' files may take together, as a Kubernetes quantity. A run under way may add 1Gi: less than
+    # -- The maximum total size of all runs' files, as a Kubernetes quantity. A run under way may add 1Gi: less than
     # the claim's size by more than that.
     bytes: 2Gi
     # -- How long a run's files are kept, as 30d or 720h.

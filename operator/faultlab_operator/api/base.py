@@ -190,7 +190,7 @@ class Condition(Model):
     reason: str = Field(max_length=128, description="One CamelCase word for programs.")
     message: str = Field(default="", max_length=2048, description="One line for people.")
     observed_generation: int | None = Field(
-        default=None, ge=0, description="The metadata.generation that this was found for."
+        default=None, ge=0, description="The metadata.generation that this applies to."
     )
     last_transition_time: Time = Field(default="", description="When status last changed; RFC 3339.")
 

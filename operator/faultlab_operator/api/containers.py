@@ -46,5 +46,5 @@ class Resources(Model):
         default_factory=lambda: ResourceList(cpu="50m", memory="64Mi"), description="What is set aside."
     )
     limits: ResourceList = Field(
-        default_factory=lambda: ResourceList(memory="256Mi"), description="What may not be exceeded."
+        default_factory=lambda: ResourceList(memory="256Mi"), description="The container's limits."
     )

@@ -22,7 +22,7 @@ MOST_MEMBERS: Final = 32
 
 
 class GroupSpec(Model):
-    """A group is made once: who changes it deletes it and applies another."""
+    """A group is immutable: to change it, delete it and apply another."""
 
     image: Image | None = Field(
         default=None, description="The members' image; the operator's own default when left out."
@@ -47,7 +47,7 @@ class Member(Model):
     ready: bool = Field(default=False, description="It serves clients, as far as it can tell.")
     term: int | None = Field(default=None, ge=0)
     leader: str | None = Field(default=None, max_length=63, description="Whom it follows.")
-    latest: Text = Field(default="", description="What it has told last, in its own words.")
+    latest: Text = Field(default="", description="The last thing that it reported.")
 
 
 class GroupStatus(Status):

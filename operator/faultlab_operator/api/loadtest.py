@@ -64,7 +64,7 @@ class Keys(Model):
         default=50,
         ge=1,
         le=100_000,
-        description="How many there are. Of sequential: after so many new ones the first comes again.",
+        description="How many there are. For sequential: after so many new ones the first comes again.",
     )
     distribution: Literal["uniform", "zipfian", "hotspot", "moving", "latest", "sequential"] = Field(
         default="uniform",
@@ -75,35 +75,35 @@ class Keys(Model):
         "ids, and reads go to any of those before it.",
     )
     exponent: float = Field(
-        default=0.99, ge=0.01, le=5, description="Of zipfian and latest: the higher, the more skewed."
+        default=0.99, ge=0.01, le=5, description="For zipfian and latest: the higher, the more skewed."
     )
     hot_keys: int | None = Field(
         default=None,
         ge=1,
         le=100_000,
-        description="Of hotspot and moving: how many keys are hot at a time, neighbours in their order. 1 "
+        description="For hotspot and moving: how many keys are hot at a time, neighbours in their order. 1 "
         "when left out.",
     )
     hot_reads: float | None = Field(
         default=None,
         ge=0,
         le=1,
-        description="Of hotspot and moving: the part of the reads that goes to the hot keys. "
+        description="For hotspot and moving: the share of reads that goes to the hot keys. "
         f"{_PART} 0.5 when left out.",
     )
     hot_writes: float | None = Field(
         default=None,
         ge=0,
         le=1,
-        description="Of hotspot and moving: the part of the writes, and of whatever else changes keys, that "
+        description="For hotspot and moving: the share of writes, and of whatever else changes keys, that "
         f"goes to the hot keys. {_PART} 0.5 when left out.",
     )
     move_every: Duration | None = Field(
-        default=None, description="Of moving: how long the same keys are hot. 10s when left out."
+        default=None, description="For moving: how long the same keys are hot. 10s when left out."
     )
     ordered: bool | None = Field(
         default=None,
-        description="Name the keys so that they stand in the order of their numbers (k000007-ID, not ID-k7), "
+        description="Name the keys so that they sort in the order of their numbers (k000007-ID, not ID-k7), "
         "for stores that keep neighbours together. hotspot, moving and latest always do, and sequential with "
         "the number at the end (ID-k000007).",
     )
@@ -111,7 +111,7 @@ class Keys(Model):
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
             "!has(self.hotKeys) || self.hotKeys <= self.count",
-            "more keys are to be hot than there are: write hotKeys no greater than count",
+            "there are more hot keys than keys: write hotKeys no greater than count",
         ),
         Rule(
             f"self.distribution != 'sequential' || (self.count >= 1000 && self.count <= {MOST_NEW_KEYS})",
@@ -121,7 +121,7 @@ class Keys(Model):
         Rule(
             f"!has(self.moveEvery) || !self.moveEvery.matches('{cel_pattern()}') || "
             "duration(self.moveEvery) >= duration('100ms')",
-            "a hot spot cannot be followed that moves so fast: write at least moveEvery: 100ms",
+            "the hot spot moves too fast to be followed: write at least moveEvery: 100ms",
         ),
     )
 
@@ -148,9 +148,9 @@ def _at_least(field: str, least: str, message: str) -> Rule:
 class Stage(Model):
     """One step."""
 
-    times: Times = Field(description="How many times the load.")
+    times: Times = Field(description="The load's multiplier.")
     duration: Duration | None = Field(
-        default=None, description="Until the next step; only the last may be without: it stays."
+        default=None, description="Until the next step; only the last step may omit it."
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -160,10 +160,10 @@ class Stage(Model):
 
 
 class Spikes(Model):
-    """Much for a short time, again and again."""
+    """Short, repeated bursts of load."""
 
-    times: Times = Field(description="How many times the load, in a spike.")
-    every: Duration = Field(description="From one spike's start to the next; the first comes after so long.")
+    times: Times = Field(description="The load's multiplier during a spike.")
+    every: Duration = Field(description="From one spike's start to the next; also the delay of the first.")
     duration: Duration = Field(description="How long a spike lasts.")
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -172,15 +172,15 @@ class Spikes(Model):
         Rule(
             f"!self.every.matches('{cel_pattern()}') || !self.duration.matches('{cel_pattern()}') || "
             "duration(self.duration) < duration(self.every)",
-            "a spike that is not over when the next one comes is none: write a duration shorter than every",
+            "a spike must end before the next one begins: write a duration shorter than every",
         ),
     )
 
 
 class Waves(Model):
-    """Up and down evenly, as day and night."""
+    """Load that rises and falls smoothly, like day and night."""
 
-    times: Times = Field(description="How many times the load, at the crest; below 1 it is a trough.")
+    times: Times = Field(description="The load's multiplier at the crest; below 1 it is a trough.")
     every: Duration = Field(description="From the load as it is to the crest and back.")
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -209,7 +209,7 @@ class Shape(Model):
             "!has(self.steps) || self.steps.filter(s, !has(s.duration)).size() == 0 || "
             "(self.steps.filter(s, !has(s.duration)).size() == 1 && "
             "!has(self.steps[self.steps.size() - 1].duration))",
-            "after a step without an end no other comes: write a duration for each step but the last",
+            "no step can follow an endless one: write a duration for each step but the last",
         ),
     )
 
@@ -217,19 +217,19 @@ class Shape(Model):
 class Stop(Model):
     """What ends the load by itself, whichever comes first."""
 
-    after: Duration | None = Field(default=None, description="So long after its first answer.")
+    after: Duration | None = Field(default=None, description="This long after its first answer.")
     operations: int | None = Field(
-        default=None, ge=1, le=10**9, description="So many were completed, whatever their outcome."
+        default=None, ge=1, le=10**9, description="This many have completed, whatever their outcome."
     )
     error_rate: float | None = Field(
         default=None,
         ge=0.001,
         le=1,
-        description="This part of the operations of the last three seconds failed, or nobody knows of them.",
+        description="This share of the operations of the last three seconds failed, or nobody knows of them.",
     )
     p99: Duration | None = Field(
         default=None,
-        description="One in a hundred operations of the last three seconds took so long, or longer.",
+        description="One in a hundred operations of the last three seconds took at least this long.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -243,7 +243,7 @@ class Stop(Model):
 
 
 class LoginSecret(Model):
-    """A user and its password. The load's keys begin anyhow, so the user needs all of them."""
+    """A user and its password. The load's keys have no fixed prefix, so the user needs access to all."""
 
     secret_name: SecretName = Field(
         description="A Secret in this namespace with the keys `username` and `password`, as one of the type "
@@ -278,7 +278,7 @@ class LoadTestSpec(Model):
     keys: Keys = Field(default_factory=Keys)
     operation_timeout: Duration = Field(
         default=Duration("1s"),
-        description="How long an answer is waited for, each time that an operation is sent.",
+        description="How long to wait for an answer, each time that an operation is sent.",
     )
     retries: bool = Field(
         default=True,
@@ -345,7 +345,7 @@ class LoadTestStatus(Status):
             "started again.",
         )
     )
-    users: int | None = Field(default=None, ge=0, description="Clients that are at work now.")
+    users: int | None = Field(default=None, ge=0, description="Clients that are active now.")
     operations: int | None = Field(default=None, ge=0, description="Completed: ok, fail and info together.")
     ok: int | None = Field(default=None, ge=0)
     fail: int | None = Field(default=None, ge=0, description="Certainly did not happen.")
@@ -360,10 +360,10 @@ class LoadTestStatus(Status):
     )
     operations_per_second: float | None = Field(default=None, ge=0, description="In the last second.")
     offered_per_second: float | None = Field(
-        default=None, ge=0, description="Of constantRate: the operations that are due each second now."
+        default=None, ge=0, description="For constantRate: the operations that are due each second now."
     )
     times: float | None = Field(
-        default=None, ge=0, description="Of a load with a shape: how many times it is offered now."
+        default=None, ge=0, description="For a load with a shape: the current multiplier."
     )
     ended: Text | None = Field(default=None, description="Which condition of `stop` was met.")
     p50_ms: float | None = Field(default=None, ge=0)
@@ -398,7 +398,7 @@ class LoadTest(Resource):
     short_names: ClassVar[tuple[str, ...]] = ("load", "loads")
     columns: ClassVar[tuple[Column, ...]] = (
         Column("Phase", ".status.phase"),
-        Column("Users", ".status.users", "integer", "Clients that are at work now.", wide=True),
+        Column("Users", ".status.users", "integer", "Clients that are active now.", wide=True),
         Column("Ops", ".status.operations", "integer", "Operations completed."),
         Column("Rate", ".status.operationsPerSecond", "number", "Operations per second just now."),
         Column("URL", ".status.url", description="Locust's own page."),

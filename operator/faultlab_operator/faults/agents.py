@@ -127,7 +127,7 @@ class Agents:
             status, content = await self._send(method, node, path, body, self._key.value, timeout_s)
         if status == 401:
             raise AgentError(
-                f"the agent of node {node} has another key than Secret {self._namespace}/{SECRET}: "
+                f"the agent of node {node} has a different key from Secret {self._namespace}/{SECRET}: "
                 "it learns of a changed one within two minutes; if it does not, delete its pod"
             )
         if status >= 300:

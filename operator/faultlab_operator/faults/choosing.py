@@ -84,7 +84,7 @@ async def _refuse_strangers(services: Services, fault: FaultResource) -> None:
             wanted = in_words(selector.label_selectors or {})
             raise Refusal(
                 "NotMembers",
-                f"pod {pod['metadata']['name']} has the labels {wanted} but is no member of a system of the "
+                f"pod {pod['metadata']['name']} has the labels {wanted} but is not in a system of the "
                 f"lab (it lacks {' and '.join(missing)}): faults are for members; write selector: "
                 f"{BY_SYSTEM}, or labels that members have; pods that the lab did not make become members by "
                 f"an {TAKES_IN}",

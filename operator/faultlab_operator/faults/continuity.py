@@ -63,14 +63,14 @@ class Continuity:
         away = self._leases.overdue(fault.id)
         if away and write.reason("EffectObserved") != "LeaseRanOut":
             where = ", ".join(lease.node for lease in away)
-            write.condition("EffectObserved", None, "LeaseRanOut", f"nothing of it stands on node {where}")
+            write.condition("EffectObserved", None, "LeaseRanOut", f"it is not in effect on node {where}")
             await self._interrupted(
-                write, f"nothing of it stands anywhere until the agent of node {where} is back"
+                write, f"it is suspended on all nodes until the agent of node {where} is back"
             )
         elif lapsed and not away:
             write.condition("EffectObserved", None, "Probing", "injected again")
             until = fault.status.heals_at
-            await self._interrupted(write, f"it healed for a while and stands again until {until}")
+            await self._interrupted(write, f"it healed for a while and is back in effect until {until}")
             self._leases.note_interruption(fault.id)
 
     async def note_early_end(self, fault: FaultResource, write: Writer, nodes: list[NodeLease]) -> None:
@@ -85,7 +85,7 @@ class Continuity:
         found = all(lease.found is not None and fault.id in lease.found for lease in nodes)
         stood = found or outlasted or fault.id in self._mine
         if not stood or self._leases.interrupted(fault.id):
-            await self._interrupted(write, "it may have healed before its time")
+            await self._interrupted(write, "it may have healed early")
 
     async def _interrupted(self, write: Writer, what: str) -> None:
         message = (

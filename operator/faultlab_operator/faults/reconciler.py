@@ -198,7 +198,7 @@ class FaultReconciler:
         self._leases.sync()
         nodes = self._leases.nodes_of(fault.id)
         late = await self._leases.settle(nodes, AGENT_WAIT_S)
-        problem = _problem(fault.id, nodes, late) if nodes else "no pod of it runs"
+        problem = _problem(fault.id, nodes, late) if nodes else "none of its pods is running"
         now = self._services.clock.now()
         self._announce(fault, write)  # Even a failed injection may have hit some pods.
         if problem:
@@ -295,7 +295,7 @@ class FaultReconciler:
         """A pod that started again is under the fault again; that it is has to be proven again."""
         containers = self._containers(fault)
         if self._proven.setdefault(fault.id, containers) != containers and write.is_true("EffectObserved"):
-            write.condition("EffectObserved", None, "Probing", "a pod under it started again")
+            write.condition("EffectObserved", None, "Probing", "an affected pod was restarted")
             await write.save()
             await self._leases.settle(self._leases.nodes_of(fault.id), AGENT_WAIT_S)
 

@@ -55,7 +55,7 @@ PartName = Annotated[
 
 
 class Selector(Model):
-    """Whom the fault may touch: one system, or pods by label."""
+    """Which pods it may affect: one system, or pods by label."""
 
     system: SystemReference | None = Field(default=None, description="All members of this system.")
     label_selectors: dict[str, LabelValue] | None = Field(
@@ -92,12 +92,12 @@ class Side(Model):
     )
     part: PartName | None = Field(
         default=None,
-        description="Of role: only members that belong to this part of the system, such as one of several "
+        description="For role: only members that belong to this part of the system, such as one of several "
         "locks.",
     )
     members: Members | None = Field(default=None, description="Members' names, such as demo-0.")
     follow: bool = Field(
-        default=False, description="Resolve the role anew as it moves, instead of pinning it at the start."
+        default=False, description="Follow the role as it moves, instead of pinning it at the start."
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -139,9 +139,9 @@ class FaultSpec(_InOrder):
     """Whom a fault may touch, and for how long."""
 
     selector: Selector | None = Field(
-        default=None, description="Whom the fault may touch. Inside a Scenario: its system, when left out."
+        default=None, description="Which pods it may affect. Inside a Scenario: its system, when left out."
     )
-    duration: Duration = Field(description="How long the fault stands; more than 0s and at most 1h.")
+    duration: Duration = Field(description="How long the fault lasts; more than 0s and at most 1h.")
     max_affected: int | None = Field(
         default=None, ge=1, le=16, description="Refuse to begin if more members than this would be affected."
     )
@@ -207,14 +207,14 @@ class WatchedContainer(Model):
 
 
 class FaultStatus(_InOrder, Status):
-    """How far the fault is. Conditions: Selected, Injected, EffectObserved, Healed, HealVerified."""
+    """The fault's progress. Conditions: Selected, Injected, EffectObserved, Healed, HealVerified."""
 
     namespace: str | None = Field(
         default=None, max_length=63, description="Where the members and load pods are."
     )
     leader_at_injection: str | None = Field(default=None, max_length=63)
     does: Text | None = Field(default=None, description="What it does to whom, in words.")
-    seed: int | None = Field(default=None, description="That was used to choose.")
+    seed: int | None = Field(default=None, description="The seed that was used to choose members.")
     state: State | None = Field(default=None, description="The conditions, summed up in one word.")
     reason: str | None = Field(
         default=None, max_length=128, description="Why it is waiting or was refused, or what went wrong."
@@ -240,9 +240,9 @@ class FaultStatus(_InOrder, Status):
     )
     injected_at: Time | None = Field(default=None, description="All nodes have applied it.")
     observed_at: Time | None = Field(default=None, description="Its effect was measured.")
-    heals_at: Time | None = Field(default=None, description="When the fault is to end.")
-    healed_at: Time | None = Field(default=None, description="Nothing of it is applied anywhere any more.")
-    heal_verified_at: Time | None = Field(default=None, description="It was measured that it is gone.")
+    heals_at: Time | None = Field(default=None, description="When the fault will end.")
+    healed_at: Time | None = Field(default=None, description="All nodes have removed it.")
+    heal_verified_at: Time | None = Field(default=None, description="Measurements confirmed the heal.")
     message: Text | None = None
 
     @property

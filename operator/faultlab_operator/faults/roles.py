@@ -44,10 +44,10 @@ def members_of(side: Side | None, members: Members, choose: random.Random) -> li
     if side.part is not None:
         raise Refusal(
             "NoSuchRole",
-            f"who has role {side.role} is found in the whole system: leave part out, or write members",
+            f"role {side.role} applies to the whole system: leave part out, or write members",
         )
     if members.leader is None:
-        raise NotYet("NoLeader", f"role {side.role} cannot be told: no member leads at the moment")
+        raise NotYet("NoLeader", f"role {side.role} cannot be resolved: no member leads at the moment")
     followers = [name for name in members.names if name != members.leader]
     if side.role == "leader":
         return [members.leader]

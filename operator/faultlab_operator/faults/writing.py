@@ -79,7 +79,7 @@ class Writer:
         if passes(self.fault.kind_name, reason):
             return "; it is tried again until it can begin, or is deleted"
         delete = f"kubectl -n {self.namespace} delete {self.fault.kind_name.lower()} {self.name}"
-        return f"; to try anew, delete this one first (`{delete}`) and apply it again"
+        return f"; to try again, delete this one first (`{delete}`) and apply it again"
 
     async def save(self, event: str = "", message: str = "", *, warning: bool = False) -> None:
         """Writes the status where it changed, and has the Event posted: no cut waits for that."""

@@ -80,7 +80,7 @@ async def fill(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: st
         for gone in before - listed:
             known = cache.get(*gone)
             if known is not None:
-                log.info("%s is gone, which no watch told", gone)
+                log.info("%s is gone, which no watch reported", gone)
                 cache.drop(known)
 
 

@@ -129,3 +129,11 @@ async def test_waiting_refused_and_active_faults_differ_in_their_columns(lab: St
     assert await columns(await lab.partition(topology=MINORITY, selector=nobody)) == ("Waiting", "NoSystem")
     assert await columns(lab.fault("typo", target={"members": ["demo-7"]})) == ("Refused", "UnknownMember")
     assert await columns(lab.fault()) == ("Active", None)
+
+
+async def test_the_member_that_bridges_two_halves_is_listed_in_neither(lab: SteppedLab) -> None:
+    lab.agents.down |= {"node-0", "node-1"}  # A dry run needs no agent.
+    key = await lab.partition(topology={"type": "bridge", "with": {"role": "leader"}}, dryRun=True, seed=1)
+    halves, _, middle = (await lab.step(key))["cut"].partition(" (")
+    assert sorted(halves.replace(" | ", ",").split(",")) == ["demo-0", "demo-1", "demo-3", "demo-4"]
+    assert middle == "bridge: demo-2 hears both)"

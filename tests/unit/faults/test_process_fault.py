@@ -85,7 +85,7 @@ def test_a_paused_member_goes_on_after_its_time_and_the_fault_is_over() -> None:
 def test_nobody_is_stopped_twice_nor_more_than_were_allowed() -> None:
     other = fault(action="pause")
     FAULT.choose(other, scope(), ())
-    with pytest.raises(Refusal, match="has hold of demo-1 until its time, and no process can be held twice"):
+    with pytest.raises(Refusal, match="affects demo-1 until it ends, and no process can be held twice"):
         FAULT.choose(fault(action="pause"), scope(), (other,))
     FAULT.choose(fault(action="kill", target={"members": ["demo-2"]}), scope(), (other,))
     with pytest.raises(Refusal, match="maxAffected: 2"):

@@ -37,7 +37,7 @@ spec:
             description: Which clocks are shifted, and how.
             properties:
               selector:
-                description: 'Whom the fault may touch. Inside a Scenario: its system, when left out.'
+                description: 'Which pods it may affect. Inside a Scenario: its system, when left out.'
                 properties:
                   system:
                     description: All members of this system.
@@ -115,8 +115,8 @@ spec:
                     x-kubernetes-validations:
                     - message: write a part's name, such as redlock
                       rule: self.matches('^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$')
-                    description: 'Of role: only members that belong to this part of the system, such as
-                      one of several locks.'
+                    description: 'For role: only members that belong to this part of the system, such
+                      as one of several locks.'
                   members:
                     items:
                       maxLength: 63
@@ -131,7 +131,7 @@ spec:
                     description: Members' names, such as demo-0.
                   follow:
                     default: false
-                    description: Resolve the role anew as it moves, instead of pinning it at the start.
+                    description: Follow the role as it moves, instead of pinning it at the start.
                     type: boolean
                 type: object
                 x-kubernetes-validations:
@@ -145,7 +145,7 @@ spec:
                     out'
                   rule: '!self.follow || has(self.role)'
               duration:
-                description: How long the fault stands; more than 0s and at most 1h.
+                description: How long the fault lasts; more than 0s and at most 1h.
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:
@@ -249,7 +249,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -291,7 +291,7 @@ spec:
                 description: What it does to whom, in words.
               seed:
                 type: integer
-                description: That was used to choose.
+                description: The seed that was used to choose members.
                 format: int64
               state:
                 enum:
@@ -393,15 +393,15 @@ spec:
               healsAt:
                 maxLength: 40
                 type: string
-                description: When the fault is to end.
+                description: When the fault will end.
               healedAt:
                 maxLength: 40
                 type: string
-                description: Nothing of it is applied anywhere any more.
+                description: All nodes have removed it.
               healVerifiedAt:
                 maxLength: 40
                 type: string
-                description: It was measured that it is gone.
+                description: Measurements confirmed the heal.
               message:
                 maxLength: 1024
                 type: string

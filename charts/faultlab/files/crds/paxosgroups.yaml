@@ -66,7 +66,7 @@ spec:
                       cpu: 50m
                       memory: 64Mi
                   limits:
-                    description: What may not be exceeded.
+                    description: The container's limits.
                     properties:
                       cpu:
                         maxLength: 20
@@ -176,7 +176,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -232,7 +232,7 @@ spec:
                       description: Whom it follows.
                     latest:
                       default: ''
-                      description: What it has told last, in its own words.
+                      description: The last thing that it reported.
                       maxLength: 1024
                       type: string
                   required:

@@ -24,7 +24,7 @@ spec:
     storage: true
     schema:
       openAPIV3Schema:
-        description: Members stand still for a while, or are killed.
+        description: Members are paused for a while, or killed.
         type: object
         properties:
           apiVersion:
@@ -37,7 +37,7 @@ spec:
             description: Whose processes, and what becomes of them.
             properties:
               selector:
-                description: 'Whom the fault may touch. Inside a Scenario: its system, when left out.'
+                description: 'Which pods it may affect. Inside a Scenario: its system, when left out.'
                 properties:
                   system:
                     description: All members of this system.
@@ -115,8 +115,8 @@ spec:
                     x-kubernetes-validations:
                     - message: write a part's name, such as redlock
                       rule: self.matches('^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$')
-                    description: 'Of role: only members that belong to this part of the system, such as
-                      one of several locks.'
+                    description: 'For role: only members that belong to this part of the system, such
+                      as one of several locks.'
                   members:
                     items:
                       maxLength: 63
@@ -131,7 +131,7 @@ spec:
                     description: Members' names, such as demo-0.
                   follow:
                     default: false
-                    description: Resolve the role anew as it moves, instead of pinning it at the start.
+                    description: Follow the role as it moves, instead of pinning it at the start.
                     type: boolean
                 type: object
                 x-kubernetes-validations:
@@ -145,15 +145,15 @@ spec:
                     out'
                   rule: '!self.follow || has(self.role)'
               action:
-                description: 'pause: every process of the member''s container stands still where it is,
-                  and goes on after `duration`. kill: it ends, and what is started in its place does nothing
+                description: 'pause: every process of the member''s container is frozen where it is, and
+                  resumes after `duration`. kill: it ends, and what is started in its place does nothing
                   before `duration` is over.'
                 enum:
                 - pause
                 - kill
                 type: string
               duration:
-                description: How long the fault stands; more than 0s and at most 1h.
+                description: How long the fault lasts; more than 0s and at most 1h.
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:
@@ -179,11 +179,11 @@ spec:
                 enum:
                 - beforeWrite
                 type: string
-                description: 'Of pause: not at once, but where the program says so by itself. beforeWrite:
-                  a client of a lock, between its last look at its lease and its write.'
+                description: 'For pause: wait until the program reaches this point. beforeWrite: a client
+                  of a lock, between its last check of its lease and its write.'
               signal:
                 default: KILL
-                description: 'Of kill: what ends it.'
+                description: 'For kill: the signal to send.'
                 enum:
                 - KILL
                 - TERM
@@ -198,15 +198,15 @@ spec:
                 x-kubernetes-validations:
                 - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                description: 'Of kill: again and again, so long after the last time, until it is over.'
+                description: 'For kill: repeat at this interval until the fault ends.'
               restartAfter:
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:
                 - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                description: 'When the member runs again, if not with the fault''s end. Of kill: nothing
-                  is started in its place before. Of pause: it goes on, and the fault is over.'
+                description: 'When the member runs again, if before the fault ends. For kill: nothing
+                  is started in its place earlier. For pause: it resumes, and the fault is over.'
             required:
             - target
             - action
@@ -263,7 +263,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -305,7 +305,7 @@ spec:
                 description: What it does to whom, in words.
               seed:
                 type: integer
-                description: That was used to choose.
+                description: The seed that was used to choose members.
                 format: int64
               state:
                 enum:
@@ -407,22 +407,22 @@ spec:
               healsAt:
                 maxLength: 40
                 type: string
-                description: When the fault is to end.
+                description: When the fault will end.
               healedAt:
                 maxLength: 40
                 type: string
-                description: Nothing of it is applied anywhere any more.
+                description: All nodes have removed it.
               healVerifiedAt:
                 maxLength: 40
                 type: string
-                description: It was measured that it is gone.
+                description: Measurements confirmed the heal.
               message:
                 maxLength: 1024
                 type: string
               killed:
                 default: []
                 items:
-                  description: A member and the container that is to be gone.
+                  description: A member and the container to kill.
                   properties:
                     name:
                       maxLength: 63
@@ -439,7 +439,7 @@ spec:
               killedAt:
                 maxLength: 40
                 type: string
-                description: The last time.
+                description: When the latest kill was ordered.
             type: object
         required:
         - spec

@@ -266,7 +266,7 @@ spec:
                     properties:
                       count:
                         default: 50
-                        description: 'How many there are. Of sequential: after so many new ones the first
+                        description: 'How many there are. For sequential: after so many new ones the first
                           comes again.'
                         maximum: 100000
                         minimum: 1
@@ -290,7 +290,7 @@ spec:
                         type: string
                       exponent:
                         default: 0.99
-                        description: 'Of zipfian and latest: the higher, the more skewed.'
+                        description: 'For zipfian and latest: the higher, the more skewed.'
                         maximum: 5
                         minimum: 0.01
                         type: number
@@ -298,20 +298,20 @@ spec:
                         maximum: 100000
                         minimum: 1
                         type: integer
-                        description: 'Of hotspot and moving: how many keys are hot at a time, neighbours
+                        description: 'For hotspot and moving: how many keys are hot at a time, neighbours
                           in their order. 1 when left out.'
                         format: int64
                       hotReads:
                         maximum: 1
                         minimum: 0
                         type: number
-                        description: 'Of hotspot and moving: the part of the reads that goes to the hot
+                        description: 'For hotspot and moving: the share of reads that goes to the hot
                           keys. The rest goes to all keys alike. 0.5 when left out.'
                       hotWrites:
                         maximum: 1
                         minimum: 0
                         type: number
-                        description: 'Of hotspot and moving: the part of the writes, and of whatever else
+                        description: 'For hotspot and moving: the share of writes, and of whatever else
                           changes keys, that goes to the hot keys. The rest goes to all keys alike. 0.5
                           when left out.'
                       moveEvery:
@@ -321,23 +321,22 @@ spec:
                         - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or
                             1m30s
                           rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                        description: 'Of moving: how long the same keys are hot. 10s when left out.'
+                        description: 'For moving: how long the same keys are hot. 10s when left out.'
                       ordered:
                         type: boolean
-                        description: Name the keys so that they stand in the order of their numbers (k000007-ID,
+                        description: Name the keys so that they sort in the order of their numbers (k000007-ID,
                           not ID-k7), for stores that keep neighbours together. hotspot, moving and latest
                           always do, and sequential with the number at the end (ID-k000007).
                     type: object
                     x-kubernetes-validations:
-                    - message: 'more keys are to be hot than there are: write hotKeys no greater than
-                        count'
+                    - message: 'there are more hot keys than keys: write hotKeys no greater than count'
                       rule: '!has(self.hotKeys) || self.hotKeys <= self.count'
                     - message: 'sequential makes a new key with each write, and all are read again in
                         the end: write for how many there is room, from 1000 to 20000, for example count:
                         20000'
                       rule: self.distribution != 'sequential' || (self.count >= 1000 && self.count <=
                         20000)
-                    - message: 'a hot spot cannot be followed that moves so fast: write at least moveEvery:
+                    - message: 'the hot spot moves too fast to be followed: write at least moveEvery:
                         100ms'
                       rule: '!has(self.moveEvery) || !self.moveEvery.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                         || duration(self.moveEvery) >= duration(''100ms'')'
@@ -347,7 +346,7 @@ spec:
                       exponent: 0.99
                   operationTimeout:
                     default: 1s
-                    description: How long an answer is waited for, each time that an operation is sent.
+                    description: How long to wait for an answer, each time that an operation is sent.
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
@@ -398,7 +397,7 @@ spec:
                           description: One step.
                           properties:
                             times:
-                              description: How many times the load.
+                              description: The load's multiplier.
                               maximum: 50
                               minimum: 0
                               type: number
@@ -409,7 +408,7 @@ spec:
                               - message: write a duration that is not negative, such as 250ms, 10s, 1.5s
                                   or 1m30s
                                 rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                              description: 'Until the next step; only the last may be without: it stays.'
+                              description: Until the next step; only the last step may omit it.
                           required:
                           - times
                           type: object
@@ -424,16 +423,15 @@ spec:
                         type: array
                         description: One after the other.
                       spikes:
-                        description: Much for a short time, again and again.
+                        description: Short, repeated bursts of load.
                         properties:
                           times:
-                            description: How many times the load, in a spike.
+                            description: The load's multiplier during a spike.
                             maximum: 50
                             minimum: 0
                             type: number
                           every:
-                            description: From one spike's start to the next; the first comes after so
-                              long.
+                            description: From one spike's start to the next; also the delay of the first.
                             maxLength: 16
                             type: string
                             x-kubernetes-validations:
@@ -459,16 +457,16 @@ spec:
                         - message: 'a load cannot follow so fast: write at least duration: 1s'
                           rule: '!has(self.duration) || !self.duration.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                             || duration(self.duration) >= duration(''1s'')'
-                        - message: 'a spike that is not over when the next one comes is none: write a
-                            duration shorter than every'
+                        - message: 'a spike must end before the next one begins: write a duration shorter
+                            than every'
                           rule: '!self.every.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') ||
                             !self.duration.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || duration(self.duration)
                             < duration(self.every)'
                       waves:
-                        description: Up and down evenly, as day and night.
+                        description: Load that rises and falls smoothly, like day and night.
                         properties:
                           times:
-                            description: How many times the load, at the crest; below 1 it is a trough.
+                            description: The load's multiplier at the crest; below 1 it is a trough.
                             maximum: 50
                             minimum: 0
                             type: number
@@ -496,8 +494,8 @@ spec:
                         spikes: {times: 5, every: 30s, duration: 3s}'
                       rule: '(has(self.steps) ? 1 : 0) + (has(self.spikes) ? 1 : 0) + (has(self.waves)
                         ? 1 : 0) == 1'
-                    - message: 'after a step without an end no other comes: write a duration for each
-                        step but the last'
+                    - message: 'no step can follow an endless one: write a duration for each step but
+                        the last'
                       rule: '!has(self.steps) || self.steps.filter(s, !has(s.duration)).size() == 0 ||
                         (self.steps.filter(s, !has(s.duration)).size() == 1 && !has(self.steps[self.steps.size()
                         - 1].duration))'
@@ -513,18 +511,18 @@ spec:
                         - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or
                             1m30s
                           rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                        description: So long after its first answer.
+                        description: This long after its first answer.
                       operations:
                         maximum: 1000000000
                         minimum: 1
                         type: integer
-                        description: So many were completed, whatever their outcome.
+                        description: This many have completed, whatever their outcome.
                         format: int64
                       errorRate:
                         maximum: 1
                         minimum: 0.001
                         type: number
-                        description: This part of the operations of the last three seconds failed, or
+                        description: This share of the operations of the last three seconds failed, or
                           nobody knows of them.
                       p99:
                         maxLength: 16
@@ -533,8 +531,8 @@ spec:
                         - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or
                             1m30s
                           rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                        description: One in a hundred operations of the last three seconds took so long,
-                          or longer.
+                        description: One in a hundred operations of the last three seconds took at least
+                          this long.
                     type: object
                     x-kubernetes-validations:
                     - message: 'nothing would ever end this load: write for example stop: {after: 5m,
@@ -941,7 +939,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''

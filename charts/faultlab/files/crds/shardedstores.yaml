@@ -315,7 +315,7 @@ spec:
                       cpu: 50m
                       memory: 64Mi
                   limits:
-                    description: What may not be exceeded.
+                    description: The container's limits.
                     properties:
                       cpu:
                         maxLength: 20
@@ -441,7 +441,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''

@@ -38,7 +38,7 @@ spec:
             description: What is to be cut, between whom, and for how long.
             properties:
               selector:
-                description: 'Whom the fault may touch. Inside a Scenario: its system, when left out.'
+                description: 'Which pods it may affect. Inside a Scenario: its system, when left out.'
                 properties:
                   system:
                     description: All members of this system.
@@ -135,7 +135,7 @@ spec:
                         x-kubernetes-validations:
                         - message: write a part's name, such as redlock
                           rule: self.matches('^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$')
-                        description: 'Of role: only members that belong to this part of the system, such
+                        description: 'For role: only members that belong to this part of the system, such
                           as one of several locks.'
                       members:
                         items:
@@ -151,7 +151,7 @@ spec:
                         description: Members' names, such as demo-0.
                       follow:
                         default: false
-                        description: Resolve the role anew as it moves, instead of pinning it at the start.
+                        description: Follow the role as it moves, instead of pinning it at the start.
                         type: boolean
                     type: object
                     x-kubernetes-validations:
@@ -165,7 +165,7 @@ spec:
                         follow out'
                       rule: '!self.follow || has(self.role)'
                   towards:
-                    description: 'Of oneWay: the other side; every other member when left out.'
+                    description: 'For oneWay: the other side; every other member when left out.'
                     properties:
                       role:
                         enum:
@@ -187,7 +187,7 @@ spec:
                         x-kubernetes-validations:
                         - message: write a part's name, such as redlock
                           rule: self.matches('^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$')
-                        description: 'Of role: only members that belong to this part of the system, such
+                        description: 'For role: only members that belong to this part of the system, such
                           as one of several locks.'
                       members:
                         items:
@@ -203,7 +203,7 @@ spec:
                         description: Members' names, such as demo-0.
                       follow:
                         default: false
-                        description: Resolve the role anew as it moves, instead of pinning it at the start.
+                        description: Follow the role as it moves, instead of pinning it at the start.
                         type: boolean
                     type: object
                     x-kubernetes-validations:
@@ -220,7 +220,7 @@ spec:
                     maximum: 8
                     minimum: 1
                     type: integer
-                    description: 'Of minority: members on the cut-off side; the largest minority when
+                    description: 'For minority: members on the cut-off side; the largest minority when
                       left out.'
                     format: int64
                   groups:
@@ -238,7 +238,7 @@ spec:
                     maxItems: 9
                     minItems: 2
                     type: array
-                    description: 'Of groups: members that go on hearing each other, such as [[demo-0],
+                    description: 'For groups: members that go on hearing each other, such as [[demo-0],
                       [demo-1]].'
                   direction:
                     enum:
@@ -298,7 +298,7 @@ spec:
                 - minority
                 type: string
               duration:
-                description: How long the cut stands; more than 0s and at most 1h.
+                description: How long the cut lasts; more than 0s and at most 1h.
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:
@@ -369,7 +369,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -428,7 +428,7 @@ spec:
                 description: What it does to whom, in words.
               seed:
                 type: integer
-                description: That was used to choose.
+                description: The seed that was used to choose members.
                 format: int64
               state:
                 enum:
@@ -530,11 +530,11 @@ spec:
               healsAt:
                 maxLength: 40
                 type: string
-                description: When the cut is to end.
+                description: When the cut will end.
               healedAt:
                 maxLength: 40
                 type: string
-                description: Nothing of it is applied anywhere any more.
+                description: All nodes have removed it.
               healVerifiedAt:
                 maxLength: 40
                 type: string

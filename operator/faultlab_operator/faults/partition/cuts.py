@@ -20,7 +20,7 @@ OBSTACLES = frozenset({"AlreadyPartitioned", "NoCommonAddressFamily", "TooFewMem
 def choose(partition: NetworkPartition, scope: Scope, others: tuple[NetworkPartition, ...]) -> None:
     """Writes the sides into the status. One partition a system at a time: no probe could tell two apart."""
     for other in others:
-        metadata, until = other.metadata, other.status.heals_at or "its time"
+        metadata, until = other.metadata, other.status.heals_at or "it ends"
         raise Refusal(
             "AlreadyPartitioned",
             f"{metadata.name} partitions {scope.system.name} already, until {until} (`kubectl -n "
@@ -32,7 +32,9 @@ def choose(partition: NetworkPartition, scope: Scope, others: tuple[NetworkParti
     selection = select(partition.spec, members, scope.load_pods, status.seed or 0)
     status.cut_off = list(selection.cut_off)
     status.cut_edges = [Cut(source=edge.source, target=edge.target) for edge in selection.edges]
-    status.cut = f"{_shape(scope, selection)} ({partition.spec.topology.type})"[:512]
+    topology = partition.spec.topology.type
+    shown = _bridge(scope, selection) if topology == "bridge" else f"{_shape(scope, selection)} ({topology})"
+    status.cut = shown[:512]
 
 
 def edges_of(partition: NetworkPartition) -> tuple[Edge, ...]:
@@ -60,6 +62,14 @@ def injections(partition: NetworkPartition, pods: Mapping[str, PodAt]) -> dict[s
         ipv4, ipv6 = (tuple(each for each in sources if family(each) == one) for one in ("IPv4", "IPv6"))
         by_node.setdefault(at.node, []).append(Deafness(at.ref, ipv4, ipv6))
     return {node: PartitionInjection(partition.id, LEASE_MS, tuple(deaf)) for node, deaf in by_node.items()}
+
+
+def _bridge(scope: Scope, selection: Selection) -> str:
+    """The member in the middle hears both halves, so it is listed in neither."""
+    unheard = {edge.target for edge in selection.edges if edge.source in selection.cut_off}
+    far = [name for name in scope.members if name in unheard]
+    middle = [name for name in scope.members if name not in (*far, *selection.cut_off)]
+    return f"{','.join(selection.cut_off)} | {','.join(far)} (bridge: {','.join(middle)} hears both)"
 
 
 def _shape(scope: Scope, selection: Selection) -> str:

@@ -75,7 +75,7 @@ async def prove(agents: "Agents", partition: NetworkPartition, scope: Scope, sta
         return Proof(False, found.describe())
     if not stands:
         return Proof(True, "datagrams pass every edge again")
-    return Proof(True, f"{len(cut)} edges swallow datagrams, all others deliver them")
+    return Proof(True, f"{len(cut)} edges drop datagrams, all others deliver them")
 
 
 def _every_edge(scope: Scope) -> set[Edge]:

@@ -27,17 +27,17 @@ class Topology(Model):
         default=None, alias="with", description="Who is on the cut-off side; any member when left out."
     )
     towards: Side | None = Field(
-        default=None, description="Of oneWay: the other side; every other member when left out."
+        default=None, description="For oneWay: the other side; every other member when left out."
     )
     size: int | None = Field(
         default=None,
         ge=1,
         le=8,
-        description="Of minority: members on the cut-off side; the largest minority when left out.",
+        description="For minority: members on the cut-off side; the largest minority when left out.",
     )
     groups: Annotated[list[Members], Field(min_length=2, max_length=9)] | None = Field(
         default=None,
-        description="Of groups: members that go on hearing each other, such as [[demo-0], [demo-1]].",
+        description="For groups: members that go on hearing each other, such as [[demo-0], [demo-1]].",
     )
     direction: Direction | None = Field(
         default=None,
@@ -117,7 +117,7 @@ class NetworkPartitionSpec(FaultSpec):
         default="both",
         description="Which side load clients reach: both, or only the majority's or the minority's members.",
     )
-    duration: Duration = Field(description="How long the cut stands; more than 0s and at most 1h.")
+    duration: Duration = Field(description="How long the cut lasts; more than 0s and at most 1h.")
     max_affected: int | None = Field(
         default=None,
         ge=1,
@@ -165,7 +165,7 @@ class NetworkPartitionStatus(FaultStatus):
     )
     cut_edges: list[Cut] = Field(default_factory=list, max_length=512)
     observed_at: Time | None = Field(default=None, description="Probes proved that the cut edges are cut.")
-    heals_at: Time | None = Field(default=None, description="When the cut is to end.")
+    heals_at: Time | None = Field(default=None, description="When the cut will end.")
     heal_verified_at: Time | None = Field(default=None, description="Probes proved that packets pass again.")
 
     @property

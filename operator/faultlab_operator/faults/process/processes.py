@@ -33,8 +33,8 @@ def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) 
         if both:
             raise Refusal(
                 "AlreadyHit",
-                f"{other.metadata.name} has hold of {', '.join(both)} until "
-                f"{other.status.heals_at or 'its time'}, and no process can be held twice",
+                f"{other.metadata.name} already affects {', '.join(both)} until "
+                f"{other.status.heals_at or 'it ends'}, and no process can be held twice",
             )
     if spec.max_affected is not None and len(status.targets) > spec.max_affected:
         raise Refusal(
@@ -115,7 +115,7 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, stands: boo
     states = await agents.states(fault.id, at.values())
     if not stands:
         left = ", ".join(sorted(states))
-        return Proof(not left, f"{left} are still held" if left else "nothing of them is held any more")
+        return Proof(not left, f"{left} are still held" if left else "no process is held any longer")
     onsets = _onsets(fault, states) if fault.spec.triggered else ()
     for name in fault.status.targets:
         state = states.get(name)
@@ -123,7 +123,7 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, stands: boo
             return Proof(False, f"nothing is known of the processes of {name}", onsets)
         if state is not None and not state.applied:
             return Proof(False, f"{name}: {state.message}", onsets)
-    done = "ended" if fault.spec.action == "kill" else "stand still"
+    done = "ended" if fault.spec.action == "kill" else "are paused"
     return Proof(True, f"the processes of {fault.status.shown} {done}, as the kernel shows them", onsets)
 
 

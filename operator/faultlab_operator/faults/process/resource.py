@@ -26,24 +26,24 @@ class ProcessFaultSpec(FaultSpec):
 
     target: Side = Field(description="Which members, by role or by name.")
     action: Literal["pause", "kill"] = Field(
-        description="pause: every process of the member's container stands still where it is, and goes on "
+        description="pause: every process of the member's container is frozen where it is, and resumes "
         "after `duration`. kill: it ends, and what is started in its place does nothing before `duration` is "
         "over."
     )
     when: Literal["beforeWrite"] | None = Field(
         default=None,
-        description="Of pause: not at once, but where the program says so by itself. beforeWrite: a "
+        description="For pause: wait until the program reaches this point. beforeWrite: a "
         "client of "
-        "a lock, between its last look at its lease and its write.",
+        "a lock, between its last check of its lease and its write.",
     )
-    signal: SignalName = Field(default="KILL", description="Of kill: what ends it.")
+    signal: SignalName = Field(default="KILL", description="For kill: the signal to send.")
     every: Duration | None = Field(
-        default=None, description="Of kill: again and again, so long after the last time, until it is over."
+        default=None, description="For kill: repeat at this interval until the fault ends."
     )
     restart_after: Duration | None = Field(
         default=None,
-        description="When the member runs again, if not with the fault's end. Of kill: nothing is started in "
-        "its place before. Of pause: it goes on, and the fault is over.",
+        description="When the member runs again, if before the fault ends. For kill: nothing is started in "
+        "its place earlier. For pause: it resumes, and the fault is over.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -87,7 +87,7 @@ class ProcessFaultSpec(FaultSpec):
 
 
 class Victim(Model):
-    """A member and the container that is to be gone."""
+    """A member and the container to kill."""
 
     name: ShownName
     container: str = Field(max_length=253)
@@ -100,7 +100,7 @@ class ProcessFaultStatus(FaultStatus):
 
     targets: list[ShownName] = Field(default_factory=list, max_length=16)
     killed: Annotated[list[Victim], Field(max_length=16)] = Field(default_factory=list)
-    killed_at: Time | None = Field(default=None, description="The last time.")
+    killed_at: Time | None = Field(default=None, description="When the latest kill was ordered.")
 
     @property
     def shown(self) -> str:
@@ -108,7 +108,7 @@ class ProcessFaultStatus(FaultStatus):
 
 
 class ProcessFault(FaultResource):
-    """Members stand still for a while, or are killed."""
+    """Members are paused for a while, or killed."""
 
     kind_name: ClassVar[str] = "ProcessFault"
     plural: ClassVar[str] = "processfaults"

@@ -104,7 +104,7 @@ spec:
             description: Which clocks are shifted, and how.
             properties:
               selector:
-                description: 'Whom the fault may touch. Inside a Scenario: its system, when left out.'
+                description: 'Which pods it may affect. Inside a Scenario: its system, when left out.'
                 properties:
                   system:
                     description: All members of this system.
@@ -182,8 +182,8 @@ spec:
                     x-kubernetes-validations:
                     - message: write a part's name, such as redlock
                       rule: self.matches('^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$')
-                    description: 'Of role: only members that belong to this part of the system, such as
-                      one of several locks.'
+                    description: 'For role: only members that belong to this part of the system, such
+                      as one of several locks.'
                   members:
                     items:
                       maxLength: 63
@@ -198,7 +198,7 @@ spec:
                     description: Members' names, such as demo-0.
                   follow:
                     default: false
-                    description: Resolve the role anew as it moves, instead of pinning it at the start.
+                    description: Follow the role as it moves, instead of pinning it at the start.
                     type: boolean
                 type: object
                 x-kubernetes-validations:
@@ -212,7 +212,7 @@ spec:
                     out'
                   rule: '!self.follow || has(self.role)'
               duration:
-                description: How long the fault stands; more than 0s and at most 1h.
+                description: How long the fault lasts; more than 0s and at most 1h.
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:
@@ -316,7 +316,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -358,7 +358,7 @@ spec:
                 description: What it does to whom, in words.
               seed:
                 type: integer
-                description: That was used to choose.
+                description: The seed that was used to choose members.
                 format: int64
               state:
                 enum:
@@ -460,15 +460,15 @@ spec:
               healsAt:
                 maxLength: 40
                 type: string
-                description: When the fault is to end.
+                description: When the fault will end.
               healedAt:
                 maxLength: 40
                 type: string
-                description: Nothing of it is applied anywhere any more.
+                description: All nodes have removed it.
               healVerifiedAt:
                 maxLength: 40
                 type: string
-                description: It was measured that it is gone.
+                description: Measurements confirmed the heal.
               message:
                 maxLength: 1024
                 type: string
@@ -711,7 +711,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -996,7 +996,7 @@ spec:
                 properties:
                   count:
                     default: 50
-                    description: 'How many there are. Of sequential: after so many new ones the first
+                    description: 'How many there are. For sequential: after so many new ones the first
                       comes again.'
                     maximum: 100000
                     minimum: 1
@@ -1020,7 +1020,7 @@ spec:
                     type: string
                   exponent:
                     default: 0.99
-                    description: 'Of zipfian and latest: the higher, the more skewed.'
+                    description: 'For zipfian and latest: the higher, the more skewed.'
                     maximum: 5
                     minimum: 0.01
                     type: number
@@ -1028,43 +1028,42 @@ spec:
                     maximum: 100000
                     minimum: 1
                     type: integer
-                    description: 'Of hotspot and moving: how many keys are hot at a time, neighbours in
-                      their order. 1 when left out.'
+                    description: 'For hotspot and moving: how many keys are hot at a time, neighbours
+                      in their order. 1 when left out.'
                     format: int64
                   hotReads:
                     maximum: 1
                     minimum: 0
                     type: number
-                    description: 'Of hotspot and moving: the part of the reads that goes to the hot keys.
+                    description: 'For hotspot and moving: the share of reads that goes to the hot keys.
                       The rest goes to all keys alike. 0.5 when left out.'
                   hotWrites:
                     maximum: 1
                     minimum: 0
                     type: number
-                    description: 'Of hotspot and moving: the part of the writes, and of whatever else
-                      changes keys, that goes to the hot keys. The rest goes to all keys alike. 0.5 when
-                      left out.'
+                    description: 'For hotspot and moving: the share of writes, and of whatever else changes
+                      keys, that goes to the hot keys. The rest goes to all keys alike. 0.5 when left
+                      out.'
                   moveEvery:
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
                     - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                       rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                    description: 'Of moving: how long the same keys are hot. 10s when left out.'
+                    description: 'For moving: how long the same keys are hot. 10s when left out.'
                   ordered:
                     type: boolean
-                    description: Name the keys so that they stand in the order of their numbers (k000007-ID,
+                    description: Name the keys so that they sort in the order of their numbers (k000007-ID,
                       not ID-k7), for stores that keep neighbours together. hotspot, moving and latest
                       always do, and sequential with the number at the end (ID-k000007).
                 type: object
                 x-kubernetes-validations:
-                - message: 'more keys are to be hot than there are: write hotKeys no greater than count'
+                - message: 'there are more hot keys than keys: write hotKeys no greater than count'
                   rule: '!has(self.hotKeys) || self.hotKeys <= self.count'
                 - message: 'sequential makes a new key with each write, and all are read again in the
                     end: write for how many there is room, from 1000 to 20000, for example count: 20000'
                   rule: self.distribution != 'sequential' || (self.count >= 1000 && self.count <= 20000)
-                - message: 'a hot spot cannot be followed that moves so fast: write at least moveEvery:
-                    100ms'
+                - message: 'the hot spot moves too fast to be followed: write at least moveEvery: 100ms'
                   rule: '!has(self.moveEvery) || !self.moveEvery.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                     || duration(self.moveEvery) >= duration(''100ms'')'
                 default:
@@ -1073,7 +1072,7 @@ spec:
                   exponent: 0.99
               operationTimeout:
                 default: 1s
-                description: How long an answer is waited for, each time that an operation is sent.
+                description: How long to wait for an answer, each time that an operation is sent.
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:
@@ -1124,7 +1123,7 @@ spec:
                       description: One step.
                       properties:
                         times:
-                          description: How many times the load.
+                          description: The load's multiplier.
                           maximum: 50
                           minimum: 0
                           type: number
@@ -1135,7 +1134,7 @@ spec:
                           - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or
                               1m30s
                             rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                          description: 'Until the next step; only the last may be without: it stays.'
+                          description: Until the next step; only the last step may omit it.
                       required:
                       - times
                       type: object
@@ -1150,15 +1149,15 @@ spec:
                     type: array
                     description: One after the other.
                   spikes:
-                    description: Much for a short time, again and again.
+                    description: Short, repeated bursts of load.
                     properties:
                       times:
-                        description: How many times the load, in a spike.
+                        description: The load's multiplier during a spike.
                         maximum: 50
                         minimum: 0
                         type: number
                       every:
-                        description: From one spike's start to the next; the first comes after so long.
+                        description: From one spike's start to the next; also the delay of the first.
                         maxLength: 16
                         type: string
                         x-kubernetes-validations:
@@ -1184,15 +1183,15 @@ spec:
                     - message: 'a load cannot follow so fast: write at least duration: 1s'
                       rule: '!has(self.duration) || !self.duration.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                         || duration(self.duration) >= duration(''1s'')'
-                    - message: 'a spike that is not over when the next one comes is none: write a duration
-                        shorter than every'
+                    - message: 'a spike must end before the next one begins: write a duration shorter
+                        than every'
                       rule: '!self.every.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || !self.duration.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                         || duration(self.duration) < duration(self.every)'
                   waves:
-                    description: Up and down evenly, as day and night.
+                    description: Load that rises and falls smoothly, like day and night.
                     properties:
                       times:
-                        description: How many times the load, at the crest; below 1 it is a trough.
+                        description: The load's multiplier at the crest; below 1 it is a trough.
                         maximum: 50
                         minimum: 0
                         type: number
@@ -1220,8 +1219,8 @@ spec:
                     {times: 5, every: 30s, duration: 3s}'
                   rule: '(has(self.steps) ? 1 : 0) + (has(self.spikes) ? 1 : 0) + (has(self.waves) ? 1
                     : 0) == 1'
-                - message: 'after a step without an end no other comes: write a duration for each step
-                    but the last'
+                - message: 'no step can follow an endless one: write a duration for each step but the
+                    last'
                   rule: '!has(self.steps) || self.steps.filter(s, !has(s.duration)).size() == 0 || (self.steps.filter(s,
                     !has(s.duration)).size() == 1 && !has(self.steps[self.steps.size() - 1].duration))'
               stop:
@@ -1234,18 +1233,18 @@ spec:
                     x-kubernetes-validations:
                     - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                       rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                    description: So long after its first answer.
+                    description: This long after its first answer.
                   operations:
                     maximum: 1000000000
                     minimum: 1
                     type: integer
-                    description: So many were completed, whatever their outcome.
+                    description: This many have completed, whatever their outcome.
                     format: int64
                   errorRate:
                     maximum: 1
                     minimum: 0.001
                     type: number
-                    description: This part of the operations of the last three seconds failed, or nobody
+                    description: This share of the operations of the last three seconds failed, or nobody
                       knows of them.
                   p99:
                     maxLength: 16
@@ -1253,8 +1252,8 @@ spec:
                     x-kubernetes-validations:
                     - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                       rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                    description: One in a hundred operations of the last three seconds took so long, or
-                      longer.
+                    description: One in a hundred operations of the last three seconds took at least this
+                      long.
                 type: object
                 x-kubernetes-validations:
                 - message: 'nothing would ever end this load: write for example stop: {after: 5m, errorRate:
@@ -1327,7 +1326,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -1359,7 +1358,7 @@ spec:
               users:
                 minimum: 0
                 type: integer
-                description: Clients that are at work now.
+                description: Clients that are active now.
                 format: int64
               operations:
                 minimum: 0
@@ -1397,11 +1396,11 @@ spec:
               offeredPerSecond:
                 minimum: 0
                 type: number
-                description: 'Of constantRate: the operations that are due each second now.'
+                description: 'For constantRate: the operations that are due each second now.'
               times:
                 minimum: 0
                 type: number
-                description: 'Of a load with a shape: how many times it is offered now.'
+                description: 'For a load with a shape: the current multiplier.'
               ended:
                 maxLength: 1024
                 type: string
@@ -1481,7 +1480,7 @@ spec:
     - name: Users
       type: integer
       jsonPath: .status.users
-      description: Clients that are at work now.
+      description: Clients that are active now.
       priority: 1
     - name: Ops
       type: integer
@@ -1796,7 +1795,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -1989,7 +1988,7 @@ spec:
             description: What is to be cut, between whom, and for how long.
             properties:
               selector:
-                description: 'Whom the fault may touch. Inside a Scenario: its system, when left out.'
+                description: 'Which pods it may affect. Inside a Scenario: its system, when left out.'
                 properties:
                   system:
                     description: All members of this system.
@@ -2086,7 +2085,7 @@ spec:
                         x-kubernetes-validations:
                         - message: write a part's name, such as redlock
                           rule: self.matches('^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$')
-                        description: 'Of role: only members that belong to this part of the system, such
+                        description: 'For role: only members that belong to this part of the system, such
                           as one of several locks.'
                       members:
                         items:
@@ -2102,7 +2101,7 @@ spec:
                         description: Members' names, such as demo-0.
                       follow:
                         default: false
-                        description: Resolve the role anew as it moves, instead of pinning it at the start.
+                        description: Follow the role as it moves, instead of pinning it at the start.
                         type: boolean
                     type: object
                     x-kubernetes-validations:
@@ -2116,7 +2115,7 @@ spec:
                         follow out'
                       rule: '!self.follow || has(self.role)'
                   towards:
-                    description: 'Of oneWay: the other side; every other member when left out.'
+                    description: 'For oneWay: the other side; every other member when left out.'
                     properties:
                       role:
                         enum:
@@ -2138,7 +2137,7 @@ spec:
                         x-kubernetes-validations:
                         - message: write a part's name, such as redlock
                           rule: self.matches('^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$')
-                        description: 'Of role: only members that belong to this part of the system, such
+                        description: 'For role: only members that belong to this part of the system, such
                           as one of several locks.'
                       members:
                         items:
@@ -2154,7 +2153,7 @@ spec:
                         description: Members' names, such as demo-0.
                       follow:
                         default: false
-                        description: Resolve the role anew as it moves, instead of pinning it at the start.
+                        description: Follow the role as it moves, instead of pinning it at the start.
                         type: boolean
                     type: object
                     x-kubernetes-validations:
@@ -2171,7 +2170,7 @@ spec:
                     maximum: 8
                     minimum: 1
                     type: integer
-                    description: 'Of minority: members on the cut-off side; the largest minority when
+                    description: 'For minority: members on the cut-off side; the largest minority when
                       left out.'
                     format: int64
                   groups:
@@ -2189,7 +2188,7 @@ spec:
                     maxItems: 9
                     minItems: 2
                     type: array
-                    description: 'Of groups: members that go on hearing each other, such as [[demo-0],
+                    description: 'For groups: members that go on hearing each other, such as [[demo-0],
                       [demo-1]].'
                   direction:
                     enum:
@@ -2249,7 +2248,7 @@ spec:
                 - minority
                 type: string
               duration:
-                description: How long the cut stands; more than 0s and at most 1h.
+                description: How long the cut lasts; more than 0s and at most 1h.
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:
@@ -2320,7 +2319,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -2379,7 +2378,7 @@ spec:
                 description: What it does to whom, in words.
               seed:
                 type: integer
-                description: That was used to choose.
+                description: The seed that was used to choose members.
                 format: int64
               state:
                 enum:
@@ -2481,11 +2480,11 @@ spec:
               healsAt:
                 maxLength: 40
                 type: string
-                description: When the cut is to end.
+                description: When the cut will end.
               healedAt:
                 maxLength: 40
                 type: string
-                description: Nothing of it is applied anywhere any more.
+                description: All nodes have removed it.
               healVerifiedAt:
                 maxLength: 40
                 type: string
@@ -2610,7 +2609,7 @@ spec:
                       cpu: 50m
                       memory: 64Mi
                   limits:
-                    description: What may not be exceeded.
+                    description: The container's limits.
                     properties:
                       cpu:
                         maxLength: 20
@@ -2720,7 +2719,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -2776,7 +2775,7 @@ spec:
                       description: Whom it follows.
                     latest:
                       default: ''
-                      description: What it has told last, in its own words.
+                      description: The last thing that it reported.
                       maxLength: 1024
                       type: string
                   required:
@@ -2847,7 +2846,7 @@ spec:
     storage: true
     schema:
       openAPIV3Schema:
-        description: Members stand still for a while, or are killed.
+        description: Members are paused for a while, or killed.
         type: object
         properties:
           apiVersion:
@@ -2860,7 +2859,7 @@ spec:
             description: Whose processes, and what becomes of them.
             properties:
               selector:
-                description: 'Whom the fault may touch. Inside a Scenario: its system, when left out.'
+                description: 'Which pods it may affect. Inside a Scenario: its system, when left out.'
                 properties:
                   system:
                     description: All members of this system.
@@ -2938,8 +2937,8 @@ spec:
                     x-kubernetes-validations:
                     - message: write a part's name, such as redlock
                       rule: self.matches('^[A-Za-z0-9]([-A-Za-z0-9]*[A-Za-z0-9])?$')
-                    description: 'Of role: only members that belong to this part of the system, such as
-                      one of several locks.'
+                    description: 'For role: only members that belong to this part of the system, such
+                      as one of several locks.'
                   members:
                     items:
                       maxLength: 63
@@ -2954,7 +2953,7 @@ spec:
                     description: Members' names, such as demo-0.
                   follow:
                     default: false
-                    description: Resolve the role anew as it moves, instead of pinning it at the start.
+                    description: Follow the role as it moves, instead of pinning it at the start.
                     type: boolean
                 type: object
                 x-kubernetes-validations:
@@ -2968,15 +2967,15 @@ spec:
                     out'
                   rule: '!self.follow || has(self.role)'
               action:
-                description: 'pause: every process of the member''s container stands still where it is,
-                  and goes on after `duration`. kill: it ends, and what is started in its place does nothing
+                description: 'pause: every process of the member''s container is frozen where it is, and
+                  resumes after `duration`. kill: it ends, and what is started in its place does nothing
                   before `duration` is over.'
                 enum:
                 - pause
                 - kill
                 type: string
               duration:
-                description: How long the fault stands; more than 0s and at most 1h.
+                description: How long the fault lasts; more than 0s and at most 1h.
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:
@@ -3002,11 +3001,11 @@ spec:
                 enum:
                 - beforeWrite
                 type: string
-                description: 'Of pause: not at once, but where the program says so by itself. beforeWrite:
-                  a client of a lock, between its last look at its lease and its write.'
+                description: 'For pause: wait until the program reaches this point. beforeWrite: a client
+                  of a lock, between its last check of its lease and its write.'
               signal:
                 default: KILL
-                description: 'Of kill: what ends it.'
+                description: 'For kill: the signal to send.'
                 enum:
                 - KILL
                 - TERM
@@ -3021,15 +3020,15 @@ spec:
                 x-kubernetes-validations:
                 - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                description: 'Of kill: again and again, so long after the last time, until it is over.'
+                description: 'For kill: repeat at this interval until the fault ends.'
               restartAfter:
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:
                 - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                description: 'When the member runs again, if not with the fault''s end. Of kill: nothing
-                  is started in its place before. Of pause: it goes on, and the fault is over.'
+                description: 'When the member runs again, if before the fault ends. For kill: nothing
+                  is started in its place earlier. For pause: it resumes, and the fault is over.'
             required:
             - target
             - action
@@ -3086,7 +3085,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -3128,7 +3127,7 @@ spec:
                 description: What it does to whom, in words.
               seed:
                 type: integer
-                description: That was used to choose.
+                description: The seed that was used to choose members.
                 format: int64
               state:
                 enum:
@@ -3230,22 +3229,22 @@ spec:
               healsAt:
                 maxLength: 40
                 type: string
-                description: When the fault is to end.
+                description: When the fault will end.
               healedAt:
                 maxLength: 40
                 type: string
-                description: Nothing of it is applied anywhere any more.
+                description: All nodes have removed it.
               healVerifiedAt:
                 maxLength: 40
                 type: string
-                description: It was measured that it is gone.
+                description: Measurements confirmed the heal.
               message:
                 maxLength: 1024
                 type: string
               killed:
                 default: []
                 items:
-                  description: A member and the container that is to be gone.
+                  description: A member and the container to kill.
                   properties:
                     name:
                       maxLength: 63
@@ -3262,7 +3261,7 @@ spec:
               killedAt:
                 maxLength: 40
                 type: string
-                description: The last time.
+                description: When the latest kill was ordered.
             type: object
         required:
         - spec
@@ -3512,7 +3511,7 @@ spec:
                       cpu: 50m
                       memory: 64Mi
                   limits:
-                    description: What may not be exceeded.
+                    description: The container's limits.
                     properties:
                       cpu:
                         maxLength: 20
@@ -3630,7 +3629,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -4148,7 +4147,7 @@ spec:
                     properties:
                       count:
                         default: 50
-                        description: 'How many there are. Of sequential: after so many new ones the first
+                        description: 'How many there are. For sequential: after so many new ones the first
                           comes again.'
                         maximum: 100000
                         minimum: 1
@@ -4172,7 +4171,7 @@ spec:
                         type: string
                       exponent:
                         default: 0.99
-                        description: 'Of zipfian and latest: the higher, the more skewed.'
+                        description: 'For zipfian and latest: the higher, the more skewed.'
                         maximum: 5
                         minimum: 0.01
                         type: number
@@ -4180,20 +4179,20 @@ spec:
                         maximum: 100000
                         minimum: 1
                         type: integer
-                        description: 'Of hotspot and moving: how many keys are hot at a time, neighbours
+                        description: 'For hotspot and moving: how many keys are hot at a time, neighbours
                           in their order. 1 when left out.'
                         format: int64
                       hotReads:
                         maximum: 1
                         minimum: 0
                         type: number
-                        description: 'Of hotspot and moving: the part of the reads that goes to the hot
+                        description: 'For hotspot and moving: the share of reads that goes to the hot
                           keys. The rest goes to all keys alike. 0.5 when left out.'
                       hotWrites:
                         maximum: 1
                         minimum: 0
                         type: number
-                        description: 'Of hotspot and moving: the part of the writes, and of whatever else
+                        description: 'For hotspot and moving: the share of writes, and of whatever else
                           changes keys, that goes to the hot keys. The rest goes to all keys alike. 0.5
                           when left out.'
                       moveEvery:
@@ -4203,23 +4202,22 @@ spec:
                         - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or
                             1m30s
                           rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                        description: 'Of moving: how long the same keys are hot. 10s when left out.'
+                        description: 'For moving: how long the same keys are hot. 10s when left out.'
                       ordered:
                         type: boolean
-                        description: Name the keys so that they stand in the order of their numbers (k000007-ID,
+                        description: Name the keys so that they sort in the order of their numbers (k000007-ID,
                           not ID-k7), for stores that keep neighbours together. hotspot, moving and latest
                           always do, and sequential with the number at the end (ID-k000007).
                     type: object
                     x-kubernetes-validations:
-                    - message: 'more keys are to be hot than there are: write hotKeys no greater than
-                        count'
+                    - message: 'there are more hot keys than keys: write hotKeys no greater than count'
                       rule: '!has(self.hotKeys) || self.hotKeys <= self.count'
                     - message: 'sequential makes a new key with each write, and all are read again in
                         the end: write for how many there is room, from 1000 to 20000, for example count:
                         20000'
                       rule: self.distribution != 'sequential' || (self.count >= 1000 && self.count <=
                         20000)
-                    - message: 'a hot spot cannot be followed that moves so fast: write at least moveEvery:
+                    - message: 'the hot spot moves too fast to be followed: write at least moveEvery:
                         100ms'
                       rule: '!has(self.moveEvery) || !self.moveEvery.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                         || duration(self.moveEvery) >= duration(''100ms'')'
@@ -4229,7 +4227,7 @@ spec:
                       exponent: 0.99
                   operationTimeout:
                     default: 1s
-                    description: How long an answer is waited for, each time that an operation is sent.
+                    description: How long to wait for an answer, each time that an operation is sent.
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
@@ -4280,7 +4278,7 @@ spec:
                           description: One step.
                           properties:
                             times:
-                              description: How many times the load.
+                              description: The load's multiplier.
                               maximum: 50
                               minimum: 0
                               type: number
@@ -4291,7 +4289,7 @@ spec:
                               - message: write a duration that is not negative, such as 250ms, 10s, 1.5s
                                   or 1m30s
                                 rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                              description: 'Until the next step; only the last may be without: it stays.'
+                              description: Until the next step; only the last step may omit it.
                           required:
                           - times
                           type: object
@@ -4306,16 +4304,15 @@ spec:
                         type: array
                         description: One after the other.
                       spikes:
-                        description: Much for a short time, again and again.
+                        description: Short, repeated bursts of load.
                         properties:
                           times:
-                            description: How many times the load, in a spike.
+                            description: The load's multiplier during a spike.
                             maximum: 50
                             minimum: 0
                             type: number
                           every:
-                            description: From one spike's start to the next; the first comes after so
-                              long.
+                            description: From one spike's start to the next; also the delay of the first.
                             maxLength: 16
                             type: string
                             x-kubernetes-validations:
@@ -4341,16 +4338,16 @@ spec:
                         - message: 'a load cannot follow so fast: write at least duration: 1s'
                           rule: '!has(self.duration) || !self.duration.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                             || duration(self.duration) >= duration(''1s'')'
-                        - message: 'a spike that is not over when the next one comes is none: write a
-                            duration shorter than every'
+                        - message: 'a spike must end before the next one begins: write a duration shorter
+                            than every'
                           rule: '!self.every.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') ||
                             !self.duration.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || duration(self.duration)
                             < duration(self.every)'
                       waves:
-                        description: Up and down evenly, as day and night.
+                        description: Load that rises and falls smoothly, like day and night.
                         properties:
                           times:
-                            description: How many times the load, at the crest; below 1 it is a trough.
+                            description: The load's multiplier at the crest; below 1 it is a trough.
                             maximum: 50
                             minimum: 0
                             type: number
@@ -4378,8 +4375,8 @@ spec:
                         spikes: {times: 5, every: 30s, duration: 3s}'
                       rule: '(has(self.steps) ? 1 : 0) + (has(self.spikes) ? 1 : 0) + (has(self.waves)
                         ? 1 : 0) == 1'
-                    - message: 'after a step without an end no other comes: write a duration for each
-                        step but the last'
+                    - message: 'no step can follow an endless one: write a duration for each step but
+                        the last'
                       rule: '!has(self.steps) || self.steps.filter(s, !has(s.duration)).size() == 0 ||
                         (self.steps.filter(s, !has(s.duration)).size() == 1 && !has(self.steps[self.steps.size()
                         - 1].duration))'
@@ -4395,18 +4392,18 @@ spec:
                         - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or
                             1m30s
                           rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                        description: So long after its first answer.
+                        description: This long after its first answer.
                       operations:
                         maximum: 1000000000
                         minimum: 1
                         type: integer
-                        description: So many were completed, whatever their outcome.
+                        description: This many have completed, whatever their outcome.
                         format: int64
                       errorRate:
                         maximum: 1
                         minimum: 0.001
                         type: number
-                        description: This part of the operations of the last three seconds failed, or
+                        description: This share of the operations of the last three seconds failed, or
                           nobody knows of them.
                       p99:
                         maxLength: 16
@@ -4415,8 +4412,8 @@ spec:
                         - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or
                             1m30s
                           rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
-                        description: One in a hundred operations of the last three seconds took so long,
-                          or longer.
+                        description: One in a hundred operations of the last three seconds took at least
+                          this long.
                     type: object
                     x-kubernetes-validations:
                     - message: 'nothing would ever end this load: write for example stop: {after: 5m,
@@ -4823,7 +4820,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
@@ -5365,7 +5362,7 @@ spec:
                       cpu: 50m
                       memory: 64Mi
                   limits:
-                    description: What may not be exceeded.
+                    description: The container's limits.
                     properties:
                       cpu:
                         maxLength: 20
@@ -5491,7 +5488,7 @@ spec:
                     observedGeneration:
                       minimum: 0
                       type: integer
-                      description: The metadata.generation that this was found for.
+                      description: The metadata.generation that this applies to.
                       format: int64
                     lastTransitionTime:
                       default: ''
