@@ -1,5 +1,6 @@
 """The chart under test: what Helm makes of it with which values."""
 
+import functools
 import json
 import os
 import shutil
@@ -17,6 +18,10 @@ KUBE_VERSION = "1.34.4"
 """Said to Helm: without a cluster it assumes the one that it was built for, or none."""
 
 Object = dict[str, Any]
+
+# The CRDs are thousands of lines: PyYAML's C parser is ten times as fast, where it was built.
+LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+DUMPER = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
 
 EVERYTHING: Object = {
     "networkPolicies": {
@@ -96,9 +101,16 @@ def template(
 
 def render(values: Object | None = None, *arguments: str, namespace: str = NAMESPACE) -> list[Object]:
     """The objects that the chart makes of the values, hooks included. Fails where Helm refuses them."""
-    done = template(values, *arguments, namespace=namespace)
+    objects: list[Object] = json.loads(_rendered(json.dumps(values or {}), arguments, namespace))
+    return objects
+
+
+@functools.cache
+def _rendered(values: str, arguments: tuple[str, ...], namespace: str) -> str:
+    """As JSON, so that every test gets a copy that it may change."""
+    done = template(json.loads(values), *arguments, namespace=namespace)
     assert done.returncode == 0, done.stderr
-    return [document for document in yaml.safe_load_all(done.stdout) if document]
+    return json.dumps([document for document in yaml.load_all(done.stdout, LOADER) if document])
 
 
 def refusal(values: Object) -> str:

@@ -12,6 +12,8 @@ from chart_lab import NAMESPACE, Object
 from real_api import TOKEN as ADMINISTRATOR
 
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.access import POLICY
+from faultlab_operator.kube.resources import RESOURCES
 
 GRANTED = [f"granted-{number}" for number in range(24)]
 SPECS: dict[str, Object] = {
@@ -91,6 +93,16 @@ def test_a_fault_for_another_namespace_needs_the_right_to_create_its_kind_there(
         assert f"tenant may not create {FAULTS[kind].resource.plural} in namespace lab," in refusal
         assert not User(tenant.cluster, ADMINISTRATOR).refusal(obj)
     assert bool(tenant.refusal(fault(*GRANTED[:4], kind=kind))) is (kind != "ProcessFault")
+
+
+def test_the_operator_finds_the_policy_and_may_create_a_scenarios_faults(tenant: User) -> None:
+    operator = User(tenant.cluster, tenant.cluster.token("faultlab-operator"))
+    for kind in ("ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"):
+        assert (
+            tenant.cluster.api.request("GET", RESOURCES[kind].path("", POLICY), token=operator.token)[0]
+            == 200
+        )
+    assert not operator.refusal(fault("lab"))
 
 
 def test_what_stays_in_its_own_namespace_is_admitted(tenant: User) -> None:

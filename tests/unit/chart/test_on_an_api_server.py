@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 import yaml
 from chart_cluster import Cluster
-from chart_lab import CHART, EVERYTHING, NAMESPACE, Object, is_hook, one, render
+from chart_lab import CHART, DUMPER, EVERYTHING, NAMESPACE, Object, is_hook, one, render
 
 from faultlab_operator.api.generate import load_crds
 
@@ -25,7 +25,12 @@ def test_every_rendered_object_is_taken_in_a_dry_run(cluster: Cluster, values: d
     for name in homes:  # a dry run makes none
         assert cluster.api.request("POST", "/api/v1/namespaces", namespace(name))[0] in (201, 409)
     done = cluster.kubectl(
-        "apply", "--dry-run=server", "--validate=strict", "-f", "-", given=yaml.safe_dump_all(objects)
+        "apply",
+        "--dry-run=server",
+        "--validate=strict",
+        "-f",
+        "-",
+        given=yaml.dump_all(objects, Dumper=DUMPER),
     )
     assert done.returncode == 0, done.stderr
     assert len(done.stdout.splitlines()) == len(objects), done.stdout
