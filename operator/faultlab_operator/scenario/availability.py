@@ -42,11 +42,11 @@ def describe_sides(
     An operation counts for the member that was asked last. `partial`: the next fault cuts the window short.
     """
     during = [operation for operation in operations if window.holds(operation.start)]
+    asked = {operation.last_member for operation in during}
     counts = []
-    for side in _sides(fault, members):
+    for side in _sides(fault, [member for member in members if member in asked]):
         own = [operation for operation in during if operation.last_member in side]
-        if own:
-            counts.append((sum(op.outcome != "ok" and not is_unequal_cas(op) for op in own), len(own), side))
+        counts.append((sum(op.outcome != "ok" and not is_unequal_cas(op) for op in own), len(own), side))
     if not any(failed for failed, _, _ in counts):
         return ""
     (failed, total, side), *others = sorted(counts, key=lambda count: -count[0] / count[1])
