@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from lab import Lab
+from recount import discrepancies
 
 from faultlab.history.events import read_events
 from faultlab.history.operations import pair_events
@@ -19,9 +20,16 @@ def passes(lab: Lab, scenario: Path, folder: Path) -> dict[str, Any]:
         assert all(fault[proof] for proof in ("injectedAt", "observedAt", "healedAt", "healVerifiedAt"))
     _assert_history_is_well_formed(out / "history.ndjson", verdict["operations"])
     _assert_self_contained(out / "report.html")
+    assert_story_is_true(out, verdict)
     status = lab.status_of("scenario", scenario.stem)
     assert (status["phase"], status["verdict"]) == ("Done", "Pass")
     return verdict
+
+
+def assert_story_is_true(out: Path, verdict: dict[str, Any]) -> None:
+    assert verdict["headline"], "the run has no headline"
+    wrong = discrepancies(out, verdict)
+    assert not wrong, "\n".join([f"the recount of {out} disagrees:", *wrong])
 
 
 def _assert_history_is_well_formed(path: Path, counts: dict[str, int]) -> None:

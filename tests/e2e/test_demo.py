@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from lab import ROOT, Lab
-from proof import passes
+from proof import assert_story_is_true, passes
 
 pytestmark = pytest.mark.e2e
 DEMO = ROOT / "chaos" / "scenarios" / "raft-leader-partition.yaml"
@@ -76,6 +76,7 @@ def test_the_demo_passes_ten_times_in_a_row(world_lab: Lab, tmp_path: Path) -> N
         code, verdict = world_lab.run(DEMO, tmp_path / str(number))
         assert code == 0, verdict.get("reasons")
         assert verdict["failoverMs"] <= 1500
+        assert_story_is_true(tmp_path / str(number), verdict)
 
 
 def _assert_broken(lab: Lab, tmp_path: Path, scenario: Path) -> None:

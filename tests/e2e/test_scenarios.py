@@ -1,5 +1,6 @@
 """The scenarios that the lab brings along: each passes, and shows what it says that it shows."""
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -39,13 +40,21 @@ def _lost_writes(verdict: dict[str, Any]) -> None:
 
 def _minority_waits(verdict: dict[str, Any]) -> None:
     for lock in ("redis", "redlock", "etcd", "raft"):
-        waited = f"locks-{lock}-clients could not have the lock; locks-{lock}-holder had it "
-        assert any(sentence.startswith(f"{lock}: ") and waited in sentence for sentence in verdict["story"])
+        waited = (
+            rf"{lock}: at .* locks-{lock}-clients .* after waiting .*; "
+            rf"meanwhile locks-{lock}-holder got it \d+ times"
+        )
+        assert any(re.match(waited, sentence) for sentence in verdict["story"])
+
+
+def _shard_by_shard(verdict: dict[str, Any]) -> None:
+    assert any(re.match(r"Shard \d+: demo-\d took over from demo-3", said) for said in verdict["story"])
 
 
 SHOWS: dict[str, Callable[[dict[str, Any]], None]] = {
     "redis-sentinel-split-brain": _lost_writes,
     "lock-partition": _minority_waits,
+    "partition-during-a-move": _shard_by_shard,
 }
 """What more than a Pass is to be seen."""
 

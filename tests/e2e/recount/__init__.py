@@ -9,6 +9,7 @@ from importlib import import_module
 from pathlib import Path
 
 from .files import Json, Run
+from .locks import table_problems
 from .rules import problems
 
 for _module in pkgutil.iter_modules(__path__):
@@ -20,4 +21,5 @@ def discrepancies(directory: Path, verdict: Json) -> list[str]:
     run = Run(directory)
     parts = [f"{part['name']}: {part['happened']}" for part in verdict["parts"]]
     sentences = dict.fromkeys([*verdict["headline"], *verdict["story"], *parts])
-    return [problem for sentence in sentences for problem in problems(run, sentence)]
+    wrong = [problem for sentence in sentences for problem in problems(run, sentence)]
+    return [*wrong, *table_problems(run, verdict)]
