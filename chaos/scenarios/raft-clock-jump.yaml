@@ -8,8 +8,9 @@ metadata:
 spec:
   title: The leader's wall clock jumps an hour ahead
   description: >
-    Raft never reads the wall clock: votes and the log decide who leads and what is committed, and
+    Raft needs no wall clock: votes and the log decide who leads and what is committed, and
     timeouts are measured on monotonic clocks. So the leader stays, and reads remain correct.
+    Client sessions do expire by the wall clock, so a few writes are refused until their clients open new ones.
   systems:
     - apiVersion: faultlab.dev/v1alpha1
       kind: RaftCluster

@@ -14,8 +14,8 @@ PAUSE_NS: Final = 250 * NS_PER_MS
 
 
 def is_unequal_cas(operation: Operation) -> bool:
-    """A cas that was decided and found another value. Only an answer carries a leader's term."""
-    decided = operation.term is not None or operation.error == UNEQUAL
+    """A cas that found another value. A refusal may carry a term too, so the error decides."""
+    decided = operation.error == UNEQUAL if operation.error else operation.term is not None
     return operation.f == "cas" and operation.outcome == "fail" and decided
 
 

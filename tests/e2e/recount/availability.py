@@ -52,7 +52,7 @@ def side(run: Run, said: re.Match[str]) -> Values:
 def _served(call: Call) -> bool:
     """A cas that finds another value has been served, although the history calls it failed."""
     answer = call.completion or {}
-    compared = "term" in answer or answer.get("error") == "the value was another"
+    compared = answer.get("error") == "the value was another"
     return call.outcome == "ok" or (call.outcome == "fail" and call.invoke["f"] == "cas" and compared)
 
 

@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.contract.run import CutEdge
+from faultlab.history.operations import UNEQUAL
 from faultlab_operator.report import render_report
 from faultlab_operator.scenario.recorded import load_run
 
@@ -68,6 +69,14 @@ def test_failures_on_one_side_are_reported_although_writes_went_on(tmp_path: Pat
         "compared with 0 of 80 sent to demo-0, demo-1, demo-2 and demo-3."
     )
     assert "Some writes kept succeeding: the longest gap between two was 40 ms." in verdict.story
+
+
+@pytest.mark.parametrize(("error", "failed"), [(UNEQUAL, False), ("SESSIONEXPIRED", True)])
+def test_a_cas_counts_as_failed_only_if_it_was_refused(tmp_path: Path, error: str, failed: bool) -> None:
+    made = short_run(cut_edges=cut("01"))
+    cas = replace(made.history[0], process=1, f="cas", value=[-1, -2], time=2 * S)
+    made.history += [cas, replace(cas, type="fail", error=error, term=1)]
+    assert any("failed" in sentence for sentence in recounted(made, tmp_path).story) == failed
 
 
 def test_an_election_before_the_agents_confirm_a_kill_is_its_effect(tmp_path: Path) -> None:
