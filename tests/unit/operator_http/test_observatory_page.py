@@ -52,14 +52,6 @@ async def test_a_failover_is_watched_and_something_is_done_about_it(
     await chromium.until("document.querySelector('.stream').innerText === 'Live'")
     assert int(lab.asked[-1]) > 0
 
-    await chromium.run("[...document.querySelectorAll('.timeline button')].at(-1).click()")
-
-    async def all_is_asked_for() -> bool:
-        return lab.back_s == 3600
-
-    await until(all_is_asked_for)
-    await chromium.until("document.querySelector('.status')?.innerText === 'demo-2 leads in term 2'")
-
     # On the line between demo-0 and demo-1, off its middle.
     place = await chromium.run(
         "(line => { const p = new DOMPoint(line.x1.baseVal.value * .7 + line.x2.baseVal.value * .3,"
@@ -74,6 +66,15 @@ async def test_a_failover_is_watched_and_something_is_done_about_it(
     await chromium.run("document.querySelector('button.deed').click()")
     await chromium.until("document.querySelector('.panel pre').innerText === 'kind: Example'")
     assert [(each["source"], each["target"]) for each in lab.orders] == [("demo-0", "demo-1")]
+
+    # Last, because the picture moves while the history arrives again, and a click would miss its line.
+    await chromium.run("[...document.querySelectorAll('.timeline button')].at(-1).click()")
+
+    async def all_is_asked_for() -> bool:
+        return lab.back_s == 3600
+
+    await until(all_is_asked_for)
+    await chromium.until("document.querySelector('.status')?.innerText === 'demo-2 leads in term 2'")
     assert [each for each in chromium.complaints if "ERR_INCOMPLETE_CHUNKED_ENCODING" not in each] == []
 
 
