@@ -266,6 +266,8 @@ def _to_cel(value: Any, schema: Schema | None) -> Any:
         return None
     if isinstance(value, bool):
         return celtypes.BoolType(value)
+    if isinstance(value, int | float) and not -(2**63) <= value < 2**63:
+        return celtypes.DoubleType(str(value))  # Go also decodes a number beyond int64 as a float.
     if isinstance(value, int | float) and not schema.get(INT_OR_STRING):
         whole = schema.get("type") == "integer" or (schema.get("type") != "number" and isinstance(value, int))
         return celtypes.IntType(int(value)) if whole else celtypes.DoubleType(value)

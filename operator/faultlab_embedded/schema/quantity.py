@@ -39,6 +39,8 @@ def parse(text: Any) -> Decimal:
         value = Decimal(number).scaleb(int(exponent))
     else:
         value = Decimal(number) * _DECIMAL[decimal]
+    if abs(value) >= 10**19:  # Beyond int64, and beyond the precision of the rounding below.
+        raise ValueError("quantities must be less than 10E")
     return value.quantize(_SMALLEST, rounding=ROUND_UP) if value % _SMALLEST else value
 
 

@@ -54,6 +54,7 @@ SYSTEM = "spec.systems.0.spec"
             scenario("spec.timeline.0.fault.spec", topology={"type": "isolate", "with": {"role": "king"}}),
             "NetworkPartition .*-fault-1 is refused: .*spec.topology.with.role",
         ),
+        (scenario("spec.timeline.0.fault.spec.topology", **{"with": 2**63}), "spec.topology.with"),
         (scenario("spec.load.system", name="other"), "scenarios that create one RaftCluster"),
     ],
 )

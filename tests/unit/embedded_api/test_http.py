@@ -431,3 +431,10 @@ async def test_a_reader_of_a_silent_log_who_leaves_is_noticed(
     assert await answer.content.readline() == b"first\n"
     answer.close()
     await asyncio.wait_for(closed.wait(), 10)
+
+
+async def test_a_huge_quantity_is_400(api: Any) -> None:
+    claim = {"metadata": {"name": "a"}, "spec": {"resources": {"requests": {"storage": "1e30"}}}}
+    status, answer = await api.call("POST", "/api/v1/namespaces/default/persistentvolumeclaims", claim)
+    assert status == 400
+    assert "less than 10E" in answer["message"]
