@@ -14,7 +14,7 @@ KIND_CLUSTER ?= faultlab
 KIND_TESTS ?= e2e or kind or parity
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo test unit sim parity e2e soak lint format types generate lock benchmarks clean \
+.PHONY: help install demo test unit sim parity e2e extended soak lint format types generate lock benchmarks clean \
   page page-check golden kind-up kind-load test-kind kind-down kind-logs
 
 help: ## Show this list
@@ -30,10 +30,10 @@ $(VENV)/.installed $(VENV)/.runs: pyproject.toml
 demo: $(VENV)/.runs ## Cut the leader off, watch it fail over, read the verdict (SCENARIO=NAME or FILE for another one)
 	@$(BIN)/faultlab run $(SCENARIO) $(if $(OUT),--out $(OUT)) $(if $(filter no,$(OPEN)),--no-open)
 
-test: unit sim parity e2e ## Every test but the repeated ones: units, simulations, end to end
+test: unit sim e2e ## Units, simulations and end-to-end tests
 
-unit: install ## Only the tests that need no world, two at a time
-	$(BIN)/pytest -n 2 --dist worksteal -m "not soak and not e2e" tests/unit
+unit: install ## Only the tests that need no world, three at a time, as many of them wait
+	$(BIN)/pytest -n 3 --dist worksteal -m "not soak and not e2e and not extended" tests/unit
 
 sim: install ## Simulated disasters, SEEDS=300 of them: promises, and the situations that must have come up
 	$(BIN)/faultlab sim raft --seeds $(SEEDS) --all-marks
@@ -44,7 +44,11 @@ parity: install ## Compare the embedded API with a kube-apiserver, where this ma
 	$(BIN)/pytest -m parity tests/parity
 
 e2e: install ## Only the tests that run the embedded world: two at a time, as they mostly wait, each in its own world
-	$(BIN)/pytest -n 2 --dist loadfile -m "e2e and not soak" tests/e2e
+	$(BIN)/pytest -n 2 --dist loadfile -m "e2e and not soak and not extended" tests/e2e
+
+extended: parity ## What CI runs beside `make test`: tests on a real kube-apiserver, and slow end-to-end variants
+	$(BIN)/pytest -n 2 --dist loadfile -m "extended and not soak" tests/unit/chart tests/unit/operator_api
+	$(BIN)/pytest -n 2 --dist loadfile -m "extended and not soak" tests/e2e
 
 soak: install ## The long runs: 2000 simulated disasters, 40 times the random examples, broken rules, the lowest versions
 	$(BIN)/faultlab sim raft --seeds 2000 --all-marks

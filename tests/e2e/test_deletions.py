@@ -77,6 +77,7 @@ def test_a_standing_faults_parts_can_be_deleted_in_any_order(
 
 
 @pytest.mark.parametrize("with_operator", [True, False], ids=["", "while the operator is away"])
+@pytest.mark.extended
 def test_a_namespace_goes_with_all_that_stands_in_it(
     world_lab: Lab, tmp_path: Path, with_operator: bool
 ) -> None:

@@ -30,8 +30,16 @@ def test_the_demo_ends_in_pass_with_proof(world_lab: Lab, tmp_path: Path) -> Non
 
 def _assert_a_leader_fell(verdict: dict[str, Any], out: Path) -> None:
     assert sum(verdict["operations"].values()) >= 3000
-    assert 0 < verdict["failoverMs"] <= 1500
-    assert verdict["unavailabilityMs"] >= 0
+    (failover,) = (check for check in verdict["checks"] if check["name"] == "failover")
+    assert failover["result"] == "pass"
+    assert "1500ms expected" in failover["message"]
+    if verdict["failoverMs"] is None:
+        # The bound is proven at any rate, but an exact figure takes 200 writes a second.
+        assert "below 200 writes/s" in verdict["notStated"]["failover"]
+        assert any(note.startswith("This machine managed") for note in verdict["notes"])
+    else:
+        assert 0 < verdict["failoverMs"] <= 1500
+        assert verdict["unavailabilityMs"] >= 0
     assert verdict["leaderBefore"] != verdict["leaderAfter"]
     assert len(verdict["terms"]) >= 2
     (fault,) = verdict["faults"]
@@ -50,7 +58,11 @@ def _assert_events_tell_the_story(path: Path, leader_after: str) -> None:
     assert leader_after in elected
 
 
-@pytest.mark.parametrize("scenario", BROKEN, ids=lambda path: path.stem)
+@pytest.mark.parametrize(
+    "scenario",
+    [pytest.param(path, marks=() if path.stem == "stale-reads" else pytest.mark.extended) for path in BROKEN],
+    ids=lambda path: path.stem,
+)
 def test_a_broken_rule_ends_in_fail_with_the_guilty_shown(
     world_lab: Lab, tmp_path: Path, scenario: Path
 ) -> None:

@@ -25,6 +25,7 @@ def ipv6_lab(tmp_path: Path) -> Iterator[EmbeddedLab]:
         lab.faultlab("down", "--purge")
 
 
+@pytest.mark.extended
 def test_a_leader_is_cut_off_under_load_and_the_run_passes_with_ipv6_alone(
     ipv6_lab: EmbeddedLab, tmp_path: Path
 ) -> None:

@@ -82,6 +82,7 @@ def test_a_dead_operators_cut_heals_within_its_lease_and_one_second(
     )
 
 
+@pytest.mark.extended
 def test_a_scenario_whose_operator_was_away_ends_inconclusive_and_says_so(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
@@ -111,6 +112,7 @@ def test_an_agent_killed_and_started_at_once_never_loses_the_cut(
     _assert_stays_alone(world_lab, leader, namespace, LEASE_S + 2)
 
 
+@pytest.mark.extended
 def test_a_killed_agents_cut_stands_until_its_lease_and_its_successor_takes_it_up(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
@@ -140,6 +142,7 @@ def _await_held(lab: Lab, member: str, namespace: str, *, for_s: float, within_s
     raise AssertionError(f"nobody took the cut up within {within_s} s")
 
 
+@pytest.mark.extended
 def test_an_unreachable_agent_is_told_of_and_nothing_stays_cut(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:

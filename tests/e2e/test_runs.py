@@ -33,12 +33,14 @@ def _phase(lab: Lab) -> str | None:
         return None
 
 
+@pytest.mark.extended
 def test_a_finished_scenario_is_replaced_by_the_next_run(world_lab: Lab, tmp_path: Path) -> None:
     for number in ("first", "second"):
         code, verdict = world_lab.run(QUICK, tmp_path / number)
         assert code == 0, verdict.get("reasons")
 
 
+@pytest.mark.extended
 def test_two_scenarios_in_two_namespaces_run_at_once(world_lab: Lab, tmp_path: Path) -> None:
     runs: list[subprocess.Popen[str]] = []
     try:

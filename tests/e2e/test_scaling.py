@@ -184,6 +184,7 @@ def test_scaling_waits_while_nobody_has_a_majority_and_finishes_after_the_heal(
     assert {name: uid for name, uid in uids(world_lab, namespace).items() if name in before} == before
 
 
+@pytest.mark.extended
 def test_members_that_nobody_reaches_are_removed_by_the_majority_of_the_others(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
@@ -197,6 +198,7 @@ def test_members_that_nobody_reaches_are_removed_by_the_majority_of_the_others(
     assert_nothing_was_lost(world_lab, namespace, tmp_path, 300)
 
 
+@pytest.mark.extended
 def test_a_change_of_members_goes_on_where_an_operator_left_it(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:

@@ -48,6 +48,7 @@ def _load(name: str, **spec: Any) -> dict[str, Any]:
     }
 
 
+@pytest.mark.extended
 def test_a_cluster_with_every_setting_serves_whoever_logs_in(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:

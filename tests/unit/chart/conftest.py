@@ -10,6 +10,11 @@ from chart_lab import program
 from real_api import RealApi, find_programs
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if "cluster" in getattr(item, "fixturenames", ()):
+        item.add_marker(pytest.mark.extended)
+
+
 def _start(folder: Path) -> RealApi:
     programs = find_programs()
     if programs is None:

@@ -107,7 +107,9 @@ class CrdsOnRealApi(RealApi):
         return Answer(status == 201, json.dumps(answer), answer)
 
 
-@pytest.fixture(scope="session", params=["embedded", "kube-apiserver"])
+@pytest.fixture(
+    scope="session", params=["embedded", pytest.param("kube-apiserver", marks=pytest.mark.extended)]
+)
 def api(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApiUnderTest]:
     if request.param == "embedded":
         yield EmbeddedApi()
