@@ -66,7 +66,7 @@ FAMILIES: Final[Mapping[str, Family]] = {
     ),
     "shard_moves": Family("gauge", ("namespace", "system"), "Moves, splits and merges of shards under way."),
     "shard_load_max_to_mean": Family(
-        "gauge", ("namespace", "system"), "The busiest node's load in means of all nodes: 1 is even."
+        "gauge", ("namespace", "system"), "The busiest node's load relative to the mean: 1 is even."
     ),
     "shard_node_operations_per_second": Family("gauge", _NODE, "What a node of a store in shards serves."),
     "shard_node_refusals_per_second": Family("gauge", _NODE, "What it refuses for want of capacity."),

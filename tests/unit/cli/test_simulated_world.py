@@ -195,7 +195,7 @@ def _two_systems(text: str) -> str:
                 "mode: constantRate, operationsPerSecond: 450", "mode: closedLoop"
             ).replace("    keys:", "    shape: {waves: {times: 2, every: 9s}}\n    keys:"),
             ["--world", "simulation"],
-            "shapes of a constant rate alone",
+            "can shape only a constant rate",
         ),
         (str, ["--world", "simulation", "--seed", "-5"], "--seed"),
     ],

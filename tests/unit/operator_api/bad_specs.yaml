@@ -534,7 +534,7 @@
   says: ["at most 8760h", "jump: 1h"]
 - name: a drift that nobody could see
   resource: {kind: ClockFault, metadata: {name: bad}, spec: {<<: *clock, driftPpm: 100}}
-  says: [1000 ppm, write more]
+  says: [1000 ppm, increase it]
 - name: a holder that works for longer than its lease and never extends it
   resource:
     kind: LockComparison

@@ -132,7 +132,7 @@ def test_the_command_exits_0_and_tells_its_speed_where_all_promises_hold(tmp_pat
     done = _cli("--seeds", "3", "--jobs", "1", "--json", str(numbers), "--out", str(tmp_path / "files"))
 
     assert done.returncode == 0, done.stdout + done.stderr
-    assert re.search(r"3 of 3 seeds in .* a minute", done.stdout)
+    assert re.search(r"3 of 3 seeds in .* per minute", done.stdout)
     assert msgspec.json.decode(numbers.read_bytes())["seeds"] == 3
     assert not (tmp_path / "files").exists()
 
