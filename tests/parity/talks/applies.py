@@ -118,7 +118,7 @@ OVER = r"apply/over what was there: .*"
 DECLARED = [
     declared(
         "before-first-apply",
-        "what stood in an object before its first apply belongs to `before-first-apply`, values of the "
+        "what was in an object before its first apply belongs to `before-first-apply`, values of the "
         "server and containers included; kube-apiserver names who wrote it",
         Match(r"body\.metadata\.managedFields\[1\]\.manager", '"before-first-apply"', '"creator"', OVER),
         Match(r"body\.metadata\.managedFields\[0\]\.time", '"<time>"', "<missing>", OVER),

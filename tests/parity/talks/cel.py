@@ -314,8 +314,7 @@ DECLARED = [
     ),
     declared(
         "cel-syntax",
-        "the parser of CEL is another one: a rule that it cannot read is refused at the same place in other "
-        "words",
+        "the CEL parser differs: a rule that it cannot read is refused at the same place in other words",
         Match(r"body\.(message|details\.causes\[0\]\.message)", steps="CEL/rules that cannot be read: .*"),
     ),
 ]

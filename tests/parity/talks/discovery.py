@@ -120,8 +120,8 @@ DECLARED = [
     ),
     declared(
         "storage-hash-of-crds",
-        "CustomResourceDefinitions are stored as v1, in kube-apiserver as v1beta1: their storage hash is "
-        "another",
+        "CustomResourceDefinitions are stored as v1, in kube-apiserver as v1beta1: their storage hash "
+        "differs",
         Match(r"body\.resources\[customresourcedefinitions\]\.storageVersionHash"),
     ),
     declared(

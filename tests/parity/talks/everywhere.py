@@ -30,7 +30,7 @@ DECLARED = [
     ),
     declared(
         "words-of-parsers",
-        "what is wrong with JSON or YAML is said in the words of this server's parsers",
+        "JSON and YAML syntax errors are worded differently",
         Match(
             r"body\.message",
             r".*(yaml: |json: cannot unmarshal array).*",
