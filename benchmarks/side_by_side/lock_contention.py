@@ -7,7 +7,7 @@ import time
 import msgspec
 
 from faultlab.locks import Locker, locker
-from faultlab_operator.systems.locks.pace import jain
+from faultlab_operator.systems.locks.throughput import jain
 
 WORK_S = 0.001
 """In the critical section."""

@@ -66,10 +66,10 @@ def compare(
     """Prints what was changed and what came of it, writes the page into the folder of the later run, and
     opens it where there is a browser (`open_page` None) or in any case (True)."""
     # Both load slowly, and a run is waited for before.
-    from faultlab_operator.http.observatory.replay import replay
+    from faultlab_operator.judge.loaded_run import load_run
+    from faultlab_operator.replay.playback import replay
     from faultlab_operator.report import comparison
-    from faultlab_operator.scenario.errors import ScenarioError
-    from faultlab_operator.scenario.recorded import load_run
+    from faultlab_operator.runs.errors import ScenarioError
 
     judged = []
     for folder in (before, after):

@@ -10,7 +10,7 @@ from faultlab.contract.run import VerdictDocument
 from faultlab_cli.artifacts import REPORT_FILE
 from faultlab_cli.escaping import escape_controls, single_line
 from faultlab_cli.junit import reasons_not_to_count
-from faultlab_operator.scenario.gist import gist, outcome
+from faultlab_operator.judge.story.summary import gist, outcome
 
 MARKS: Final = {"Pass": "✅", "Fail": "❌", "Inconclusive": "⚠️"}
 RESULTS: Final = {"pass": "✅ holds", "fail": "❌ broken", "unknown": "⚠️ unknown"}

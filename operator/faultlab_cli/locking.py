@@ -115,7 +115,7 @@ def _in_foreground() -> bool:
 
 def _seconds(option: str, text: str) -> float:
     # Late, since the module of durations brings pydantic along.
-    from faultlab_operator.api.duration import Duration
+    from faultlab_operator.resources.duration import Duration
 
     try:
         return Duration(text).seconds

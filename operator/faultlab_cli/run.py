@@ -336,7 +336,7 @@ def run_scenario(
 
 def _timeout_s(scenario: dict[str, Any]) -> float:
     """What was given that is no duration, the API server has refused by now."""
-    from faultlab_operator.api import Duration
+    from faultlab_operator.resources.duration import Duration
 
     with contextlib.suppress(ValueError):
         return Duration(str(scenario.get("spec", {}).get("timeout", "5m"))).seconds

@@ -12,7 +12,7 @@ from rich.text import Text
 
 from faultlab.contract.run import PartRecord, VerdictDocument
 from faultlab_cli.heat import print_heat
-from faultlab_operator.scenario.gist import outcome
+from faultlab_operator.judge.story.summary import outcome
 
 STYLES = {"Pass": "bold white on green", "Fail": "bold white on red", "Inconclusive": "bold black on yellow"}
 BORDERS = {"Pass": "green", "Fail": "red", "Inconclusive": "yellow"}

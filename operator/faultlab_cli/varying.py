@@ -98,7 +98,7 @@ def _entries(spec: Document, field: str) -> list[Document]:
 
 def _effective(spec: Document) -> Document:
     """Returns a copy with defaults filled in if the spec is valid: setting a default changes nothing."""
-    from faultlab_operator.api import KINDS  # Slow to import, and only --set needs it.
+    from faultlab_operator.kinds import KINDS  # Slow to import, and only --set needs it.
     from faultlab_operator.scenario.manifests import with_defaults
 
     try:

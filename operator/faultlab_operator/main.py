@@ -15,7 +15,7 @@ log = logging.getLogger("faultlab_operator")
 
 
 def _parser() -> argparse.ArgumentParser:
-    from faultlab_operator.api import KINDS
+    from faultlab_operator.kinds import KINDS
 
     parser = argparse.ArgumentParser(
         prog="faultlab-operator",

@@ -16,23 +16,24 @@ from typing import Any, Final
 import aiohttp
 import kopf
 
-from faultlab_operator.core import Cache, Key, Reconciler, Services, Settings, SystemClock, WorkQueue
+from faultlab_operator import watch
+from faultlab_operator.core import Cache, Key, Reconciler, Settings, SystemClock, WorkQueue
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.reconciler import FaultReconciler
-from faultlab_operator.handlers import watch
-from faultlab_operator.handlers.loadtest import LoadTestReconciler
 from faultlab_operator.http import server
 from faultlab_operator.kube.agent_key import AgentKey
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection, find_connection
 from faultlab_operator.kube.lease import LeaderLock
+from faultlab_operator.loads.reconciler import LoadTestReconciler
 from faultlab_operator.members import LoadsHub, MembersHub
-from faultlab_operator.scenario.keeping import RunKeeper
+from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
-from faultlab_operator.scenario.store import RunStore
+from faultlab_operator.scenario.retention import RunKeeper
+from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
 log = logging.getLogger(__name__)

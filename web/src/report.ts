@@ -15,7 +15,7 @@ interface Recording {
   proofs: Proof[];
 }
 
-/** `faultlab_operator/report/packed.py` packs it: gzip, then base64. */
+/** `faultlab_operator/report/embedded_replay.py` packs it: gzip, then base64. */
 async function unpack(text: string): Promise<Recording> {
   const bytes = Uint8Array.from(atob(text.trim()), (letter) => letter.charCodeAt(0));
   const plain = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip"));

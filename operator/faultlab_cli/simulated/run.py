@@ -22,15 +22,15 @@ from faultlab_cli.run import namespace_for
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.world import SimulatedWorld, only_cluster
 from faultlab_cli.summary import print_verdict
-from faultlab_operator.api import Scenario
-from faultlab_operator.handlers.problems import model_problem
-from faultlab_operator.scenario.machine import Progress, plan
+from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.runs.record import ARTIFACTS
+from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.runs.times import parse_time
+from faultlab_operator.scenario.collection.run_events import tell
+from faultlab_operator.scenario.dry_run import beyond_judging, objection
 from faultlab_operator.scenario.manifests import everything
-from faultlab_operator.scenario.record import ARTIFACTS
-from faultlab_operator.scenario.recorder import Recorder
-from faultlab_operator.scenario.telling import tell
-from faultlab_operator.scenario.times import parse_time
-from faultlab_operator.scenario.trying import beyond_judging, objection
+from faultlab_operator.scenario.phases import Progress, plan
+from faultlab_operator.scenario.resource import Scenario
 
 DEFAULT_SEED = 1
 DEFAULT_NAMESPACE = "faultlab"

@@ -18,15 +18,16 @@ from faultlab.sim.streams import Streams
 from faultlab_cli.errors import CliError
 from faultlab_cli.simulated.faults import SimulatedFaults
 from faultlab_cli.simulated.users import Users
-from faultlab_operator.api import LoadTest, RaftCluster, Scenario
 from faultlab_operator.core import Key
 from faultlab_operator.errors import OperatorError
 from faultlab_operator.faults.partition.resource import NetworkPartition, NetworkPartitionSpec
-from faultlab_operator.render.loadtest import load_config, load_pod_name
-from faultlab_operator.scenario.accounting import LoadAccount, run_record
-from faultlab_operator.scenario.errors import ScenarioError
-from faultlab_operator.scenario.judge import judge_directory
-from faultlab_operator.scenario.machine import Progress
+from faultlab_operator.judge_run import judge_directory
+from faultlab_operator.loads.pod import load_config, load_pod_name
+from faultlab_operator.loads.resource import LoadTest
+from faultlab_operator.runs.errors import ScenarioError
+from faultlab_operator.runs.record import HISTORY_FILE, write_record
+from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.runs.times import wall_ns
 from faultlab_operator.scenario.manifests import (
     load_manifest,
     load_name,
@@ -34,9 +35,9 @@ from faultlab_operator.scenario.manifests import (
     system_manifest,
     systems_of,
 )
-from faultlab_operator.scenario.record import HISTORY_FILE, write_record
-from faultlab_operator.scenario.recorder import Recorder
-from faultlab_operator.scenario.times import wall_ns
+from faultlab_operator.scenario.phases import Progress
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.run_record import LoadAccount, run_record
 from faultlab_operator.scenario.world import (
     Action,
     ApplyLoad,
@@ -55,6 +56,7 @@ from faultlab_operator.scenario.world import (
     TryOut,
 )
 from faultlab_operator.systems.raft.children import founding, peer_addresses, raft_config
+from faultlab_operator.systems.raft.resource import RaftCluster
 
 _TICKS_PER_HEARTBEAT = 5
 """As in the process (raft/settings.py)."""

@@ -63,7 +63,7 @@ def following(
 
 def seconds_back(since: str) -> int:
     """Raises CliError for what is no duration, or longer than the operator remembers."""
-    from faultlab_operator.api.duration import Duration  # brings pydantic along
+    from faultlab_operator.resources.duration import Duration  # brings pydantic along
 
     try:
         seconds = Duration(since).seconds

@@ -13,9 +13,9 @@ from typing import Any, Final
 
 import yaml
 
-from faultlab_operator.api import GROUP, KINDS, VERSION
-from faultlab_operator.api.base import CATEGORY, Column, Model, Resource
-from faultlab_operator.api.structural import structural, validations
+from faultlab_operator.kinds import KINDS
+from faultlab_operator.resources.base import CATEGORY, GROUP, VERSION, Column, Model, Resource
+from faultlab_operator.resources.structural import structural, validations
 
 HEADER: Final = "# Generated from faultlab_operator.api by `make generate`; change the models instead.\n"
 

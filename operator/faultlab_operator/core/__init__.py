@@ -9,7 +9,6 @@ from faultlab_operator.core.cache import Cache
 from faultlab_operator.core.clock import Clock, SystemClock, rfc3339
 from faultlab_operator.core.keys import Key
 from faultlab_operator.core.queue import Reconciler, WorkQueue
-from faultlab_operator.core.services import Services
 from faultlab_operator.core.settings import Settings
 
 __all__ = [
@@ -17,7 +16,6 @@ __all__ = [
     "Clock",
     "Key",
     "Reconciler",
-    "Services",
     "Settings",
     "SystemClock",
     "WorkQueue",

@@ -7,13 +7,13 @@ authorizer. A fault that the policy has not checked needs the consent of each na
 from datetime import datetime, timedelta
 from typing import Final
 
-from faultlab_operator.core import Services
 from faultlab_operator.core.cache import Object
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.errors import NotFound, Refused
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.scope import check_namespace
-from faultlab_operator.faults.standing import namespace_of
+from faultlab_operator.faults.state import namespace_of
+from faultlab_operator.services import Services
 
 POLICY: Final = "faultlab-cross-namespace"
 """The name of the ValidatingAdmissionPolicy and of its binding."""

@@ -10,7 +10,7 @@ from faultlab_operator.faults.impact import record_onsets
 from faultlab_operator.faults.leases import Leases, NodeLease
 from faultlab_operator.faults.pods import PodAt
 from faultlab_operator.faults.resource import FaultResource
-from faultlab_operator.faults.writing import Writer
+from faultlab_operator.faults.status_writer import Writer
 
 AGENT_WAIT_S: Final = 1.5
 VOUCH_STEP: Final = timedelta(seconds=1.5)

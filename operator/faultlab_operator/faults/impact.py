@@ -15,7 +15,7 @@ from faultlab_operator.faults.resource import (
     Restarts,
     WatchedContainer,
 )
-from faultlab_operator.faults.standing import namespace_of, parsed
+from faultlab_operator.faults.state import namespace_of, parsed
 
 RESTART_ADVICE: Final = "a liveness probe may have failed, see `kubectl describe pod`"
 

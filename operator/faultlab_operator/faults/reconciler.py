@@ -14,14 +14,14 @@ from datetime import timedelta
 
 from pydantic import ValidationError
 
-from faultlab_operator.core import Key, Services, rfc3339
+from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.core import Key, rfc3339
 from faultlab_operator.core.cache import Object
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.errors import BadSpec
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.access import NamespaceAccess, crosses_namespaces
 from faultlab_operator.faults.agents import Agents
-from faultlab_operator.faults.choosing import choose, choose_now
 from faultlab_operator.faults.continuity import AGENT_WAIT_S, Continuity
 from faultlab_operator.faults.contract import Proof
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
@@ -30,7 +30,7 @@ from faultlab_operator.faults.leases import Leases, NodeLease, Wanted
 from faultlab_operator.faults.pods import PodAt
 from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.faults.scope import find_scope, place_pods
-from faultlab_operator.faults.standing import (
+from faultlab_operator.faults.state import (
     fault_id,
     heal_asked,
     is_finished,
@@ -38,8 +38,9 @@ from faultlab_operator.faults.standing import (
     tries_again,
     wanted,
 )
-from faultlab_operator.faults.writing import Writer
-from faultlab_operator.handlers.problems import model_problem
+from faultlab_operator.faults.status_writer import Writer
+from faultlab_operator.faults.target_selection import choose, choose_now
+from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)
 

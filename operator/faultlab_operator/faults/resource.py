@@ -9,7 +9,7 @@ from typing import Annotated, Any, ClassVar, Final, Literal
 from pydantic import Field, GetJsonSchemaHandler
 from pydantic_core import core_schema
 
-from faultlab_operator.api.base import (
+from faultlab_operator.resources.base import (
     AGE,
     Column,
     MemberName,
@@ -25,7 +25,7 @@ from faultlab_operator.api.base import (
     Time,
     worded,
 )
-from faultlab_operator.api.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, cel_pattern
 from faultlab_operator.systems import SYSTEMS
 
 LED: Final = ("leader", "follower", "followers")

@@ -15,12 +15,12 @@ import msgspec
 from aiohttp import web
 
 from faultlab.contract.run import RunList, RunSummary
-from faultlab_operator.core import Services
 from faultlab_operator.http.guard import CLOSED
 from faultlab_operator.http.live import LiveViews
-from faultlab_operator.scenario.keeping import as_of_now
-from faultlab_operator.scenario.record import ARTIFACTS
-from faultlab_operator.scenario.store import RunStore, StoredRun
+from faultlab_operator.runs.record import ARTIFACTS
+from faultlab_operator.runs.store import RunStore, StoredRun
+from faultlab_operator.scenario.retention import as_of_now
+from faultlab_operator.services import Services
 
 MAX_NAME: Final = 253
 MAX_EVENT_ID: Final = 2**53

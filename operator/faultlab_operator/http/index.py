@@ -14,18 +14,18 @@ from aiohttp import web
 from pydantic import ValidationError
 
 from faultlab.contract.run import LiveView, RunSummary, who_leads
-from faultlab_operator.api import Scenario
-from faultlab_operator.core import Services
 from faultlab_operator.core.clock import parse_rfc3339
-from faultlab_operator.handlers.loadtest import page_url
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.shell import EXAMPLE, html_page
-from faultlab_operator.render.loadtest import load_pod_name
-from faultlab_operator.report.words import number
-from faultlab_operator.scenario.keeping import under_way
+from faultlab_operator.loads.pod import load_pod_name
+from faultlab_operator.loads.reconciler import page_url
+from faultlab_operator.report.formatting import number
+from faultlab_operator.runs.record import REPORT_FILE
+from faultlab_operator.runs.store import RunStore, StoredRun
 from faultlab_operator.scenario.manifests import load_name
-from faultlab_operator.scenario.record import REPORT_FILE
-from faultlab_operator.scenario.store import RunStore, StoredRun
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.retention import under_way
+from faultlab_operator.services import Services
 
 MAX_SHOWN: Final = 200
 """Finished runs on the page, the newest; `/v1/runs` has them all."""

@@ -9,16 +9,16 @@ import msgspec
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import CutEdge, LiveView, MemberView, PhaseRecord, RunEvent
 from faultlab.contract.wording import weighed
-from faultlab_operator.api import Scenario
-from faultlab_operator.core import Services
 from faultlab_operator.core.clock import parse_rfc3339
-from faultlab_operator.faults.standing import cut_edges, is_wanted
-from faultlab_operator.scenario.alongside import as_one
-from faultlab_operator.scenario.machine import expected_ms
+from faultlab_operator.faults.state import cut_edges, is_wanted
+from faultlab_operator.runs.record import EVENTS_FILE
+from faultlab_operator.runs.store import RunStore
+from faultlab_operator.scenario.collection.external_histories import seen_by
+from faultlab_operator.scenario.collection.history_merge import as_one
 from faultlab_operator.scenario.manifests import fault_name, load_name, systems_of, writers
-from faultlab_operator.scenario.record import EVENTS_FILE
-from faultlab_operator.scenario.store import RunStore
-from faultlab_operator.scenario.writers import seen_by
+from faultlab_operator.scenario.phases import expected_ms
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.services import Services
 
 MAX_EVENTS = 500
 """In one answer; the next request asks for those after them."""

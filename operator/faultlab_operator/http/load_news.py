@@ -14,11 +14,12 @@ from aiohttp import web
 
 from faultlab.contract.load_timeline import LabNews
 from faultlab.contract.observatory import Change, Fault, Gone, Lab, Mark, Run, System
-from faultlab_operator.core import Key, Services
+from faultlab_operator.core import Key
 from faultlab_operator.core.keys import key_of
 from faultlab_operator.errors import MemberUnreachable
-from faultlab_operator.http.observatory.drawing import id_of
 from faultlab_operator.http.observatory.journal import Journal
+from faultlab_operator.replay.view_model import id_of
+from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)
 

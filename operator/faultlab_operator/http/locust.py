@@ -18,11 +18,11 @@ from yarl import URL
 
 from faultlab.contract.addresses import url_host
 from faultlab.contract.ports import LOCUST_PORT
-from faultlab_operator.core import Services
-from faultlab_operator.handlers.ownership import controller_uid, is_going
+from faultlab_operator.children.ownership import controller_uid, is_going
 from faultlab_operator.http.guard import own_page_only
 from faultlab_operator.http.shell import EXAMPLE, html_page
-from faultlab_operator.render.loadtest import COMPONENT
+from faultlab_operator.loads.pod import COMPONENT
+from faultlab_operator.services import Services
 
 MAX_BODY: Final = 1024 * 1024
 """Bytes of a request; Locust's own are some hundred."""

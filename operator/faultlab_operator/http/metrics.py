@@ -15,7 +15,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from faultlab.contract.load import LATENCY_BOUNDS_S, LoadStatus
 from faultlab.contract.observatory import Fault, Holds, Load, Run, Spread, System
 from faultlab_operator.core import WorkQueue
-from faultlab_operator.http.observatory.looking import Looker, State
+from faultlab_operator.http.observatory.lab_snapshot import Looker, State
 
 
 class Spent(NamedTuple):

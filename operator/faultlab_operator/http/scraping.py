@@ -15,8 +15,8 @@ from aiohttp import web
 from faultlab.contract.addresses import url_host
 from faultlab.contract.ports import ADMIN_PORT
 from faultlab_chaos.contract.wire import AGENT_PORT
-from faultlab_operator.core import Services
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME, MANAGED_BY
+from faultlab_operator.services import Services
 
 INSTANCE: Final = "app.kubernetes.io/instance"
 TIMEOUT: Final = aiohttp.ClientTimeout(total=3.0)

@@ -19,7 +19,7 @@ from collections.abc import Awaitable, Callable, Mapping
 
 from aiohttp import web
 
-from faultlab_operator.core import Services, WorkQueue
+from faultlab_operator.core import WorkQueue
 from faultlab_operator.http.artifacts import Artifacts
 from faultlab_operator.http.guard import add_headers, guarded
 from faultlab_operator.http.index import Index
@@ -27,10 +27,11 @@ from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.load_news import LoadNews
 from faultlab_operator.http.locust import LocustProxy
 from faultlab_operator.http.observatory.files import PageFiles
-from faultlab_operator.http.observatory.looking import Looker
+from faultlab_operator.http.observatory.lab_snapshot import Looker
 from faultlab_operator.http.observatory.service import Observatory
 from faultlab_operator.http.scraping import Scraping
-from faultlab_operator.scenario.store import RunStore
+from faultlab_operator.runs.store import RunStore
+from faultlab_operator.services import Services
 
 SHUTDOWN_S = 1.0
 Ready = Callable[[], str | None]

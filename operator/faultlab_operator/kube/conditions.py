@@ -2,8 +2,8 @@
 
 from datetime import datetime
 
-from faultlab_operator.api import Condition
 from faultlab_operator.core.clock import rfc3339
+from faultlab_operator.resources.base import Condition
 
 
 def set_condition(

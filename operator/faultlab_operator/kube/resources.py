@@ -3,7 +3,8 @@
 from typing import Final, NamedTuple
 
 from faultlab_kube import wire
-from faultlab_operator.api import API_VERSION, KINDS
+from faultlab_operator.kinds import KINDS
+from faultlab_operator.resources.base import API_VERSION
 
 
 class ResourceInfo(NamedTuple):

@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Mapping, Sequence
 from html import escape
 
-from faultlab_operator.report.frame import BOTTOM, TOP, Frame, chart, value_axis
 from faultlab_operator.report.series import Bucket, Buckets, Stretch
 from faultlab_operator.report.svg import Linear, area, element, polyline, ticks
+from faultlab_operator.report.time_axis import BOTTOM, TOP, Frame, chart, value_axis
 
 HEIGHT = 260
 LANE_HEIGHT = 26

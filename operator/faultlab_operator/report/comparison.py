@@ -12,18 +12,18 @@ from pydantic import ValidationError
 
 from faultlab.contract.observatory import Change
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.api import Scenario
+from faultlab_operator.judge.availability import silences
+from faultlab_operator.judge.formatting import duration
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.story.availability import PAUSE_NS
 from faultlab_operator.report import charts
-from faultlab_operator.report.frame import Frame
+from faultlab_operator.report.embedded_replay import packed
+from faultlab_operator.report.formatting import milliseconds, number, share
 from faultlab_operator.report.heat import compared
-from faultlab_operator.report.packed import packed
 from faultlab_operator.report.page import MAX_BYTES, frame_of, lanes_of, page
 from faultlab_operator.report.series import bucketed
-from faultlab_operator.report.words import milliseconds, number, share
-from faultlab_operator.scenario.availability import PAUSE_NS
-from faultlab_operator.scenario.measure import silences
-from faultlab_operator.scenario.recorded import RecordedRun
-from faultlab_operator.scenario.words import duration
+from faultlab_operator.report.time_axis import Frame
+from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems import SYSTEMS
 
 RESERVE = 500_000

@@ -13,28 +13,28 @@ from typing import Final
 from faultlab.contract.observatory import Change
 from faultlab.contract.proofs import Proof
 from faultlab.contract.run import FaultRecord, RunEvent, VerdictDocument
-from faultlab_operator.http.observatory.drawing import unix_ms
-from faultlab_operator.http.observatory.proofs import proofs_of
-from faultlab_operator.report import again, charts
-from faultlab_operator.report.frame import Band, Frame, Mark, room_for
+from faultlab_operator.judge.formatting import in_term
+from faultlab_operator.judge.leadership import is_election
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.reachability import hearing_under, leader_title
+from faultlab_operator.judge.story import topology
+from faultlab_operator.judge.story.availability import is_unequal_cas
+from faultlab_operator.judge.story.faults import describe_restarts
+from faultlab_operator.judge.story.summary import gist, outcome
+from faultlab_operator.judge.validity import history_ns
+from faultlab_operator.replay.proofs import proofs_of
+from faultlab_operator.replay.view_model import unix_ms
+from faultlab_operator.report import charts, reproduce
+from faultlab_operator.report.embedded_replay import packed
+from faultlab_operator.report.formatting import number, tiles
 from faultlab_operator.report.glossary import explained
 from faultlab_operator.report.heat import heat_maps
 from faultlab_operator.report.inline import source_hash
-from faultlab_operator.report.packed import packed
 from faultlab_operator.report.sections import checks, event_list, facts, faults, phases, side_by_side, tables
 from faultlab_operator.report.series import Buckets, bucketed, role_lanes
-from faultlab_operator.report.words import number, tiles
-from faultlab_operator.scenario import topology
-from faultlab_operator.scenario.availability import is_unequal_cas
-from faultlab_operator.scenario.counting import history_ns
-from faultlab_operator.scenario.fault_story import describe_restarts
-from faultlab_operator.scenario.gist import gist, outcome
-from faultlab_operator.scenario.hearing import hearing_under, leader_title
-from faultlab_operator.scenario.record import RunRecord
-from faultlab_operator.scenario.recorded import RecordedRun
-from faultlab_operator.scenario.reigns import is_election
-from faultlab_operator.scenario.times import NS_PER_S
-from faultlab_operator.scenario.words import in_term
+from faultlab_operator.report.time_axis import Band, Frame, Mark, room_for
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.runs.times import NS_PER_S
 
 POLICY: Final = (
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'"
@@ -80,8 +80,8 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         "faults": faults(verdict.faults, _all_members(run)),
         "events": event_list(run.events),
         "phases": phases(run.record.phases),
-        "command": html.escape(again.command(verdict)),
-        "manifest": html.escape(again.manifest_text(verdict)),
+        "command": html.escape(reproduce.command(verdict)),
+        "manifest": html.escape(reproduce.manifest_text(verdict)),
         "versions": facts({"seed": number(verdict.seed, group=False), **verdict.versions}),
     }
     still = lanes_of(run, frame)

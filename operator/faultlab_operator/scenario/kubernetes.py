@@ -8,17 +8,15 @@ from typing import Any
 
 from faultlab.contract.labels import SCENARIO, SYSTEM_KIND, SYSTEM_NAME
 from faultlab.contract.load import LoadOffer
-from faultlab_operator.api import Scenario
-from faultlab_operator.core import Key, Services
+from faultlab_operator.core import Key
 from faultlab_operator.errors import KubeError, NotFound, StorageError
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.faults.standing import HEAL_NOW
-from faultlab_operator.scenario import observing
-from faultlab_operator.scenario.changing import Changed, patch_for
-from faultlab_operator.scenario.cleaning import clean_up
-from faultlab_operator.scenario.keeping import longest_history
-from faultlab_operator.scenario.locust_files import keep_locust_files
-from faultlab_operator.scenario.machine import Progress
+from faultlab_operator.faults.state import HEAL_NOW
+from faultlab_operator.runs.record import HISTORY_FILE
+from faultlab_operator.scenario import observation
+from faultlab_operator.scenario.cleanup import clean_up
+from faultlab_operator.scenario.collection.locust_files import keep_locust_files
+from faultlab_operator.scenario.dry_run import refusals
 from faultlab_operator.scenario.manifests import (
     fault_manifest,
     load_manifest,
@@ -28,10 +26,12 @@ from faultlab_operator.scenario.manifests import (
     writers,
 )
 from faultlab_operator.scenario.ownership import whose
-from faultlab_operator.scenario.plain import is_plain
-from faultlab_operator.scenario.record import HISTORY_FILE
+from faultlab_operator.scenario.phases import Progress
+from faultlab_operator.scenario.raw.manifests import is_plain
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.retention import longest_history
 from faultlab_operator.scenario.run import OngoingRun
-from faultlab_operator.scenario.trying import refusals
+from faultlab_operator.scenario.spec_patches import Changed, patch_for
 from faultlab_operator.scenario.world import (
     Action,
     ApplyLoad,
@@ -49,6 +49,7 @@ from faultlab_operator.scenario.world import (
     OfferAtMost,
     TryOut,
 )
+from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)
 
@@ -77,12 +78,12 @@ class KubernetesWorld:
         run.note_load(name, load.status)
         run.listening.look(scenario)
         document = run.verdict()
-        faults = observing.see_faults(scenario, cache)
+        faults = observation.see_faults(scenario, cache)
         self.seen = Observation(
-            systems=observing.see_systems(scenario, cache, await self._plain()),
+            systems=observation.see_systems(scenario, cache, await self._plain()),
             refusals=run.refusals,
             load=load,
-            faults={**faults, **observing.deleted_faults(scenario, faults)},
+            faults={**faults, **observation.deleted_faults(scenario, faults)},
             history_collected=run.history_collected,
             history_refused=run.history_refused,
             verdict=None if document is None else document.verdict,
@@ -126,7 +127,7 @@ class KubernetesWorld:
         if self._scenario.spec.load is None:
             return self._run.writers.look(writers(self._scenario, self._services.cache))
         status = self._services.loads.status(self._namespace, load_name(self._scenario))
-        return observing.see_load(self._scenario, self._services.cache, status)
+        return observation.see_load(self._scenario, self._services.cache, status)
 
     async def _finish(self) -> None:
         if self._scenario.spec.load is None:
@@ -157,14 +158,16 @@ class KubernetesWorld:
             patch = {"metadata": {"uid": obj["metadata"]["uid"], "annotations": {HEAL_NOW: "now"}}}
             await self._services.kube.patch(obj["kind"], self._namespace, name, patch)
 
-    async def _plain(self) -> dict[Key, observing.Plain]:
+    async def _plain(self) -> dict[Key, observation.Plain]:
         """The scenario's objects of Kubernetes' own kinds, looked up until they are up."""
         keys = [key for key in own_systems(self._scenario) if is_plain(key.kind)]
         if keys and (self.progress.phase in _UNTIL_UP or not self._run.plain):
             found = await asyncio.gather(*(self._found(key) for key in keys))
             label = {SCENARIO: self._scenario.metadata.name}
             pods = await self._services.kube.list("Pod", self._namespace, label) if any(found) else []
-            self._run.plain = {key: observing.Plain(obj, pods) for key, obj in zip(keys, found, strict=True)}
+            self._run.plain = {
+                key: observation.Plain(obj, pods) for key, obj in zip(keys, found, strict=True)
+            }
         return self._run.plain
 
     async def _found(self, key: Key) -> Mapping[str, Any] | None:

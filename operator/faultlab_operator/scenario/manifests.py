@@ -4,12 +4,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from faultlab.contract.labels import SCENARIO
-from faultlab_operator.api import API_VERSION, KINDS, Scenario
-from faultlab_operator.api.base import Model, SystemReference
-from faultlab_operator.api.scenario import SystemManifest
+from faultlab_operator.children.common import owner_reference
 from faultlab_operator.core import Cache, Key
-from faultlab_operator.render.common import owner_reference
-from faultlab_operator.scenario.plain import is_plain, plain_spec
+from faultlab_operator.kinds import KINDS
+from faultlab_operator.resources.base import API_VERSION, Model, SystemReference
+from faultlab_operator.scenario.raw.manifests import is_plain, plain_spec
+from faultlab_operator.scenario.resource import Scenario, SystemManifest
 from faultlab_operator.systems import SYSTEMS
 
 

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any, Final, Literal
 
-from faultlab_operator.api import Scenario
 from faultlab_operator.core import Cache
+from faultlab_operator.scenario.resource import Scenario
 
 RUN_AGAIN: Final = "then run this one again: `faultlab run FILE`, or `kubectl replace --force -f FILE`"
 """A scenario runs once, also one that was refused: to apply it again changes nothing."""

@@ -3,10 +3,9 @@
 from pathlib import Path
 
 from faultlab.contract.run import PhaseRecord, VerdictDocument
-from faultlab_operator.api import ScenarioStatus
-from faultlab_operator.api.scenario import ScenarioCheck, ScenarioFault, ScenarioPhase
-from faultlab_operator.scenario.machine import Progress
-from faultlab_operator.scenario.record import ARTIFACTS, REPORT_FILE
+from faultlab_operator.runs.record import ARTIFACTS, REPORT_FILE
+from faultlab_operator.scenario.phases import Progress
+from faultlab_operator.scenario.resource import ScenarioCheck, ScenarioFault, ScenarioPhase, ScenarioStatus
 from faultlab_operator.scenario.world import Observation
 
 TEXT_LIMIT = 1000

@@ -11,20 +11,21 @@ import random
 from pydantic import ValidationError
 
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.api import Scenario, ScenarioStatus
-from faultlab_operator.core import Key, Services, rfc3339
+from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.core import Key, rfc3339
 from faultlab_operator.errors import BadSpec, OperatorError, StorageError
-from faultlab_operator.handlers.problems import model_problem
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.scenario.cleaning import clean_up
-from faultlab_operator.scenario.keeping import begun
+from faultlab_operator.runs.store import RunStore
+from faultlab_operator.scenario.cleanup import clean_up
+from faultlab_operator.scenario.collection.run_events import tell
 from faultlab_operator.scenario.kubernetes import KubernetesWorld
-from faultlab_operator.scenario.machine import Progress, Step, cleans_up, plan, waits_for
+from faultlab_operator.scenario.phases import Progress, Step, cleans_up, plan, waits_for
 from faultlab_operator.scenario.progress import progress_of, report_url, set_progress, set_verdict
+from faultlab_operator.scenario.resource import Scenario, ScenarioStatus
+from faultlab_operator.scenario.retention import begun
 from faultlab_operator.scenario.run import OngoingRun
-from faultlab_operator.scenario.store import RunStore
-from faultlab_operator.scenario.telling import tell
 from faultlab_operator.scenario.world import Observation
+from faultlab_operator.services import Services
 
 log = logging.getLogger(__name__)
 

@@ -9,25 +9,26 @@ import msgspec
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord, VerdictDocument
-from faultlab_operator.api import Scenario
-from faultlab_operator.core import Key, Services
-from faultlab_operator.scenario.accounting import CHECK_DEADLINE_S, LoadAccount, names_of, run_record
-from faultlab_operator.scenario.errors import RecordError
-from faultlab_operator.scenario.judging import JudgeProcess
-from faultlab_operator.scenario.listening import Listening
-from faultlab_operator.scenario.machine import Progress
-from faultlab_operator.scenario.manifests import systems_of
-from faultlab_operator.scenario.observing import Plain
-from faultlab_operator.scenario.record import (
+from faultlab_operator.core import Key
+from faultlab_operator.runs.errors import RecordError
+from faultlab_operator.runs.record import (
     HISTORY_FILE,
     RUN_FILE,
     VERDICT_FILE,
     read_record,
     write_record,
 )
-from faultlab_operator.scenario.recorder import Recorder
-from faultlab_operator.scenario.times import from_wall_ns, load_start_wall_ns, wall_ns
-from faultlab_operator.scenario.writers import Writers
+from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.runs.times import from_wall_ns, load_start_wall_ns, wall_ns
+from faultlab_operator.scenario.collection.event_collector import Listening
+from faultlab_operator.scenario.collection.external_histories import Writers
+from faultlab_operator.scenario.judge_process import JudgeProcess
+from faultlab_operator.scenario.manifests import systems_of
+from faultlab_operator.scenario.observation import Plain
+from faultlab_operator.scenario.phases import Progress
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.run_record import CHECK_DEADLINE_S, LoadAccount, names_of, run_record
+from faultlab_operator.services import Services
 
 
 class OngoingRun:

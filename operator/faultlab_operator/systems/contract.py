@@ -8,11 +8,12 @@ from faultlab.contract.observatory import Holds, Spread
 from faultlab.contract.run import CheckRecord, HeatMap, MemberView, PartRecord, RunEvent, TableRecord
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
-from faultlab_operator.api.base import Resource
+from faultlab_operator.resources.base import Resource
 
 if TYPE_CHECKING:
     # The tables of kinds rest on this module, and these rest on those tables.
-    from faultlab_operator.core import Key, Services
+    from faultlab_operator.core import Key
+    from faultlab_operator.services import Services
 
 
 ResourceT = TypeVar("ResourceT", bound=Resource)

@@ -11,7 +11,7 @@ from faultlab.contract.run import CheckRecord, FaultRecord, OperationCounts, Ver
 from faultlab_cli import job_summary, junit
 from faultlab_cli.ci import JOB_SUMMARY, Papers
 from faultlab_cli.errors import CliError
-from faultlab_operator.scenario.gist import gist
+from faultlab_operator.judge.story.summary import gist
 
 HELD = CheckRecord("leaderChanged", "pass", 2, 1500.0, "demo-1 took over")
 BROKEN = CheckRecord("linearizable", "fail", 9, 20.0, "no order | <for> x", evidence={"key": "\x00x"})

@@ -22,11 +22,12 @@ from faultlab_chaos.contract.wire import (
     ProbeSocket,
     WantedInjections,
 )
-from faultlab_operator.core import Cache, Key, Services, Settings, SystemClock, rfc3339
+from faultlab_operator.core import Cache, Key, Settings, SystemClock, rfc3339
 from faultlab_operator.core.clock import Clock
 from faultlab_operator.errors import NotFound
 from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.kube.merge import merge_patch
+from faultlab_operator.services import Services
 
 NAMESPACE = "lab"
 _versions = itertools.count(1)

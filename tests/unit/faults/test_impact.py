@@ -8,7 +8,7 @@ import pytest
 
 from faultlab_operator.core import Key, rfc3339
 from faultlab_operator.faults.reconciler import FaultReconciler
-from faultlab_operator.scenario.observing import see_fault
+from faultlab_operator.scenario.observation import see_fault
 
 from .driving import MINORITY
 from .fakes import NAMESPACE

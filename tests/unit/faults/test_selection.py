@@ -12,7 +12,7 @@ from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.partition.selection import Selection, select
 from faultlab_operator.faults.resource import Side
 from faultlab_operator.faults.roles import Members, members_of
-from faultlab_operator.scenario.accounting import client_sides
+from faultlab_operator.scenario.run_record import client_sides
 from faultlab_operator.systems import SYSTEMS
 
 NAMES = tuple(f"demo-{index}" for index in range(5))

@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from faultlab_operator.api import API_VERSION, KINDS, Scenario
-from faultlab_operator.api.quantity import quantity
 from faultlab_operator.faults.partition.resource import TopologyType
+from faultlab_operator.resources.quantity import quantity
 from faultlab_operator.scenario.manifests import everything
 
 HERE = Path(__file__).parent

@@ -18,15 +18,16 @@ from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry
 from faultlab_kube.kubeconfig import Chosen
 from faultlab_operator.api.generate import load_crds
-from faultlab_operator.core import Cache, Key, Services, Settings, SystemClock, WorkQueue
-from faultlab_operator.handlers.guests import is_kept
-from faultlab_operator.handlers.loadtest import LoadTestReconciler
-from faultlab_operator.handlers.watch import keys_to_wake
+from faultlab_operator.children.external_pods import is_kept
+from faultlab_operator.core import Cache, Key, Settings, SystemClock, WorkQueue
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection
 from faultlab_operator.kube.resources import RESOURCES, WATCHED
+from faultlab_operator.loads.reconciler import LoadTestReconciler
 from faultlab_operator.members import LoadsHub, MembersHub
+from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.watch import keys_to_wake
 
 TOKEN = "tests-only"
 NAMESPACE = "lab"

@@ -4,8 +4,8 @@ from typing import Any
 
 from faultlab_operator.api import KINDS
 from faultlab_operator.core import Cache, Key
-from faultlab_operator.handlers.watch import fill, keys_to_wake
 from faultlab_operator.kube.resources import WATCHED
+from faultlab_operator.watch import fill, keys_to_wake
 
 
 def obj(kind: str, name: str, version: int = 1, uid: str = "u", **more: Any) -> dict[str, Any]:

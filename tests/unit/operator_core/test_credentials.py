@@ -13,9 +13,9 @@ from aiohttp import web
 
 from faultlab_embedded.apiserver.credentials import make_certificates
 from faultlab_kube.kubeconfig import Chosen, service_account
+from faultlab_operator import watch
 from faultlab_operator.core import Cache
 from faultlab_operator.errors import LeadershipLost, Unavailable
-from faultlab_operator.handlers import watch
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection, find_connection
 from faultlab_operator.kube.resources import RESOURCES, WATCHED

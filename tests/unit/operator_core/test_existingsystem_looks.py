@@ -12,13 +12,13 @@ from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView, who_leads
 from faultlab_embedded.world.credentials import make_certificates
 from faultlab_operator.systems.existing import etcd, redis
-from faultlab_operator.systems.existing.looks import Looks
+from faultlab_operator.systems.existing.poller import Looks
 from faultlab_operator.systems.existing.problem import Unsuitable
-from faultlab_operator.systems.existing.recognise import recognise
+from faultlab_operator.systems.existing.protocol_detection import recognise
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 from faultlab_operator.systems.existing.resp import ask
-from faultlab_operator.systems.existing.seen import Login, Seen
 from faultlab_operator.systems.existing.selection import Guest
+from faultlab_operator.systems.existing.server_status import Login, Seen
 
 from .stores import Stores, free_port, stores_in
 

@@ -14,8 +14,8 @@ from faultlab.history.operations import pair_events
 from faultlab.runtime.hosted.protocol import Place, Request
 from faultlab_operator.systems.contract import Account, SystemRun
 from faultlab_operator.systems.locks.account import account
-from faultlab_operator.systems.locks.showing import holds
 from faultlab_operator.systems.locks.status import LocksStatus
+from faultlab_operator.systems.locks.view import holds
 
 MS = 1_000_000
 

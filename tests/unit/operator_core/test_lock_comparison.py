@@ -18,10 +18,10 @@ from faultlab_operator.kube.conditions import condition_is
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.locks.children import client_children, server_children
-from faultlab_operator.systems.locks.news import LockNews
-from faultlab_operator.systems.locks.pace import at_work_together, pace_of
+from faultlab_operator.systems.locks.events import LockNews
 from faultlab_operator.systems.locks.resource import LockComparison
 from faultlab_operator.systems.locks.status import LocksStatus, comparison_status
+from faultlab_operator.systems.locks.throughput import at_work_together, pace_of
 
 SYSTEM = SYSTEMS["LockComparison"]
 NOW = datetime(2026, 1, 1, tzinfo=UTC)

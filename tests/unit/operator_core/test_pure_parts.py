@@ -10,11 +10,11 @@ from hypothesis import strategies as st
 from faultlab.contract.member import PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.api import RaftCluster
-from faultlab_operator.api.quantity import quantity
 from faultlab_operator.kube import set_condition
 from faultlab_operator.kube.merge import merge_patch
-from faultlab_operator.systems.raft.problems import cluster_problem
+from faultlab_operator.resources.quantity import quantity
 from faultlab_operator.systems.raft.summary import summarise
+from faultlab_operator.systems.raft.validation import cluster_problem
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 LATER = datetime(2026, 1, 2, tzinfo=UTC)

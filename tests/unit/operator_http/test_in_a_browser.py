@@ -20,11 +20,11 @@ from faultlab.contract.load_timeline import LabNews
 from faultlab.contract.observatory import Lab as LabDocument
 from faultlab.contract.observatory import Mark, Member, System
 from faultlab.contract.ports import LOCUST_PORT
-from faultlab_operator.http.observatory.replay import replay
 from faultlab_operator.http.server import Pages, start
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge_run import judge_directory
+from faultlab_operator.replay.playback import replay
 from faultlab_operator.report.comparison import Judged, render_comparison
-from faultlab_operator.scenario.judge import judge_directory
-from faultlab_operator.scenario.recorded import load_run
 
 from ..scenario.sample import sample
 from .browser import CHROMIUM, Browser

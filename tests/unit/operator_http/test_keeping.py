@@ -13,11 +13,11 @@ import pytest
 
 from faultlab.contract.run import OperationCounts, RunSummary, VerdictDocument
 from faultlab_operator.errors import StorageError
-from faultlab_operator.scenario import keeping
-from faultlab_operator.scenario.keeping import Bounds, RunKeeper, beyond
-from faultlab_operator.scenario.record import replace_file
-from faultlab_operator.scenario.store import RunStore
-from faultlab_operator.scenario.times import format_time
+from faultlab_operator.runs.record import replace_file
+from faultlab_operator.runs.store import RunStore
+from faultlab_operator.runs.times import format_time
+from faultlab_operator.scenario import retention
+from faultlab_operator.scenario.retention import Bounds, RunKeeper, beyond
 
 from .pages_lab import NOW, Lab, make_lab, until
 
@@ -83,7 +83,7 @@ async def test_old_runs_go_at_the_start_and_their_folders_with_them(tmp_path: Pa
 
 
 async def test_age_passes_without_new_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(keeping, "TIDY_S", 0.05)
+    monkeypatch.setattr(retention, "TIDY_S", 0.05)
     lab = make_lab(tmp_path, **{**ROOMY, "keep_age_s": 60.0})
     now = lab.services.clock.now()
     lab.keep("run", "one", ended_at=format_time(now - timedelta(seconds=59)))

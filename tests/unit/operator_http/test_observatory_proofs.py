@@ -10,10 +10,10 @@ from faultlab.contract.observatory import Differences
 from faultlab.contract.proofs import Proof, Proofs
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import Event
-from faultlab_operator.http.observatory.proofs import proofs_of
-from faultlab_operator.scenario.judge import judge_directory
-from faultlab_operator.scenario.linearizability import HistoryChecks, faultlab_checker
-from faultlab_operator.scenario.record import VERDICT_FILE
+from faultlab_operator.judge.linearizability import HistoryChecks, faultlab_checker
+from faultlab_operator.judge_run import judge_directory
+from faultlab_operator.replay.proofs import proofs_of
+from faultlab_operator.runs.record import VERDICT_FILE
 
 from ..scenario.sample import sample
 from .pages_lab import make_lab, serving

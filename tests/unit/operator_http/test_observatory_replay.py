@@ -23,10 +23,10 @@ from faultlab.contract.observatory import (
 from faultlab.contract.run import CutEdge, FaultRecord, PhaseRecord, RunEvent
 from faultlab.contract.sharding import LoadPicture
 from faultlab.history.events import Event, write_events
-from faultlab_operator.http.observatory.operations import ticks
-from faultlab_operator.http.observatory.replay import replay
-from faultlab_operator.scenario.errors import RecordError
-from faultlab_operator.scenario.record import EVENTS_FILE, HISTORY_FILE, RunRecord, read_record, write_record
+from faultlab_operator.replay.operations import ticks
+from faultlab_operator.replay.playback import replay
+from faultlab_operator.runs.errors import RecordError
+from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, read_record, write_record
 from faultlab_operator.systems import SYSTEMS
 
 EXAMPLES = sorted(Path(__file__).parent.glob("observatory-example*.json"))

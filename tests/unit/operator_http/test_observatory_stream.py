@@ -17,7 +17,7 @@ from faultlab.contract.observatory import Change, Fault, Gone, Lab, Mark, Run, S
 from faultlab_operator.http.observatory import stream
 from faultlab_operator.http.observatory.journal import Journal
 from faultlab_operator.http.server import SHUTDOWN_S, start
-from faultlab_operator.scenario.times import format_time
+from faultlab_operator.runs.times import format_time
 
 from .pages_lab import NOW, until
 from .pages_lab import Lab as Room

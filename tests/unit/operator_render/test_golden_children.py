@@ -10,7 +10,7 @@ import yaml
 
 from faultlab.contract.member import PeerAddress
 from faultlab_operator.api import LoadTest, RaftCluster
-from faultlab_operator.render import load_children
+from faultlab_operator.loads.pod import load_children
 from faultlab_operator.systems.raft.children import Membership, peer_addresses, raft_children
 
 GOLDEN = Path(__file__).parent / "golden"

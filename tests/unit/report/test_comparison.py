@@ -8,11 +8,11 @@ from pathlib import Path
 import msgspec
 
 from faultlab_operator.api import Scenario
-from faultlab_operator.http.observatory.replay import replay
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.verdict import judge
+from faultlab_operator.replay.playback import replay
 from faultlab_operator.report import comparison
-from faultlab_operator.scenario.linearizability import faultlab_checker
-from faultlab_operator.scenario.recorded import load_run
-from faultlab_operator.scenario.verdict import judge
 
 from ..scenario.sample import Sample, sample
 

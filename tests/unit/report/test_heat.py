@@ -11,12 +11,12 @@ from rich.console import Console
 
 from faultlab.contract.run import HeatMap, HeatMark, HeatRow, RunEvent
 from faultlab_cli.heat import print_heat
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.verdict import judge
 from faultlab_operator.report import comparison, render_report
-from faultlab_operator.report.frame import Frame
 from faultlab_operator.report.heat import heat_map as drawn
-from faultlab_operator.scenario.linearizability import faultlab_checker
-from faultlab_operator.scenario.recorded import load_run
-from faultlab_operator.scenario.verdict import judge
+from faultlab_operator.report.time_axis import Frame
 from faultlab_operator.systems.sharding.heat import MAX_COLUMNS, MAX_MARKS, MAX_SHARDS, heat_map
 
 from ..scenario.sample import sample

@@ -14,14 +14,14 @@ from faultlab.contract.observatory import Change, Mark, Slice, Tick
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
-from faultlab_operator.http.observatory.replay import replay
+from faultlab_operator.judge.expectations import CHECKS, NUMBERS, PROMISES
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.loaded_run import RecordedRun, load_run
+from faultlab_operator.judge.story.summary import OUTCOMES, PLAINLY, outcome
+from faultlab_operator.judge.verdict import judge
+from faultlab_operator.replay.playback import replay
 from faultlab_operator.report import render_report
-from faultlab_operator.report.packed import Packed, Recording, packed
-from faultlab_operator.scenario.expectations import CHECKS, NUMBERS, PROMISES
-from faultlab_operator.scenario.gist import OUTCOMES, PLAINLY, outcome
-from faultlab_operator.scenario.linearizability import faultlab_checker
-from faultlab_operator.scenario.recorded import RecordedRun, load_run
-from faultlab_operator.scenario.verdict import judge
+from faultlab_operator.report.embedded_replay import Packed, Recording, packed
 
 from ..scenario.sample import MEMBERS, MS, S, sample
 

@@ -9,14 +9,14 @@ import msgspec
 import pytest
 
 from faultlab.history.events import Event
-from faultlab_operator.http.observatory.replay import replay
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.loaded_run import load_run, paired
+from faultlab_operator.judge.verdict import judge
+from faultlab_operator.judge_run import main
+from faultlab_operator.replay.playback import replay
 from faultlab_operator.report import render_report
 from faultlab_operator.report.series import BUCKET_MS, bucketed, role_lanes
 from faultlab_operator.report.svg import Linear, ticks
-from faultlab_operator.scenario.judge import main
-from faultlab_operator.scenario.linearizability import faultlab_checker
-from faultlab_operator.scenario.recorded import load_run, paired
-from faultlab_operator.scenario.verdict import judge
 
 from ..scenario.sample import CUT_AT, MEMBERS, MS, S, Sample, sample
 from ..scenario.split_brain import split_brain

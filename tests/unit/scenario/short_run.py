@@ -10,11 +10,11 @@ from recount import discrepancies
 
 from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab.history.events import Event
-from faultlab_operator.scenario.linearizability import faultlab_checker
-from faultlab_operator.scenario.recorded import load_run
-from faultlab_operator.scenario.recorder import Recorder
-from faultlab_operator.scenario.telling import record_fault
-from faultlab_operator.scenario.verdict import judge
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.verdict import judge
+from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.scenario.collection.run_events import record_fault
 from faultlab_operator.scenario.world import FaultSeen
 
 from .sample import MEMBERS, MS, START, S, Sample, at, sample

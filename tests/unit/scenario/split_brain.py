@@ -9,7 +9,7 @@ from typing import Any
 
 from faultlab.contract.run import CutEdge, FaultRecord, PhaseRecord
 from faultlab.history.events import Event
-from faultlab_operator.scenario.record import RunRecord
+from faultlab_operator.runs.record import RunRecord
 
 from .sample import MS, S, Sample, at
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from faultlab.checker import check
 from faultlab.history import Event, Operation, pair_events
-from faultlab_operator.scenario.acknowledged import stale_reads, what_was_kept
+from faultlab_operator.judge.lost_writes import stale_reads, what_was_kept
 
 CHANGES = {"k": ("write", "cas"), "l": ("append",), "c": ("incr",)}
 

@@ -3,8 +3,8 @@
 import msgspec
 
 from faultlab_operator.api import Scenario
-from faultlab_operator.scenario.changing import CHANGED, Changed, changed_manifests, given_to, patch_for
-from faultlab_operator.scenario.record import RunRecord
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.scenario.spec_patches import CHANGED, Changed, changed_manifests, given_to, patch_for
 
 SCENARIO = Scenario.parse(
     {

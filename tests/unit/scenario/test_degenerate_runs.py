@@ -11,9 +11,9 @@ from rich.console import Console
 from faultlab.contract.run import CutEdge
 from faultlab.history.events import Event
 from faultlab_cli.summary import print_verdict
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.report.comparison import Judged, render_comparison
-from faultlab_operator.scenario.judge import judge_directory
-from faultlab_operator.scenario.recorded import load_run
 from faultlab_operator.systems import SYSTEMS
 
 from .sample import MEMBERS, SPEC, S, Sample, at

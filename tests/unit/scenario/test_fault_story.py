@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from faultlab.contract.run import CutEdge
 from faultlab.history.operations import UNEQUAL
+from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.report import render_report
-from faultlab_operator.scenario.recorded import load_run
 
 from .sample import MS, S, at
 from .short_run import judged, recounted, short_run

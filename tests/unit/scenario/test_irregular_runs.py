@@ -5,8 +5,8 @@ import pytest
 from faultlab.contract.load import PROCESSES_PER_WORKER
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import Event
-from faultlab_operator.scenario.prevention import was_never_tested
-from faultlab_operator.scenario.promises import PROMISES
+from faultlab_operator.judge.invariants import PROMISES
+from faultlab_operator.judge.prevention import was_never_tested
 
 from .sample import MS, SPEC, S, sample
 from .test_verdict import judged

@@ -13,12 +13,12 @@ from faultlab.contract.run import VerdictDocument
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab_operator.api import ScenarioSpec
-from faultlab_operator.scenario.counting import steady_window
-from faultlab_operator.scenario.linearizability import faultlab_checker
-from faultlab_operator.scenario.managing import LATE_MS, rate_to_go_down_to, what_was_managed
-from faultlab_operator.scenario.measure import Window
-from faultlab_operator.scenario.recorded import load_run
-from faultlab_operator.scenario.verdict import judge
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.validity import steady_window
+from faultlab_operator.judge.verdict import judge
+from faultlab_operator.scenario.load_calibration import LATE_MS, rate_to_go_down_to, what_was_managed
 
 from .sample import CUT_AT, HEALED_AT, LOAD_ENDS, MS, SPEC, S, Sample, sample
 

@@ -10,13 +10,13 @@ from faultlab.contract.observatory import Mark
 from faultlab.contract.run import PhaseRecord, VerdictDocument
 from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
-from faultlab_operator.http.observatory.proofs import proofs_of
-from faultlab_operator.http.observatory.replay import replay
-from faultlab_operator.scenario.expectations import objections
-from faultlab_operator.scenario.judge import judge_directory
+from faultlab_operator.judge.expectations import objections
+from faultlab_operator.judge_run import judge_directory
+from faultlab_operator.replay.playback import replay
+from faultlab_operator.replay.proofs import proofs_of
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.scenario.dry_run import without_aim
 from faultlab_operator.scenario.manifests import fault_manifest
-from faultlab_operator.scenario.record import RunRecord
-from faultlab_operator.scenario.trying import without_aim
 
 from .sample import MS, Sample, at
 

@@ -8,8 +8,8 @@ import pytest
 from aiohttp import web
 
 from faultlab_operator.members.loads import LoadsHub
-from faultlab_operator.scenario import locust_files
-from faultlab_operator.scenario.locust_files import alone, keep_locust_files
+from faultlab_operator.scenario.collection import locust_files
+from faultlab_operator.scenario.collection.locust_files import alone, keep_locust_files
 
 
 async def test_each_file_is_kept_unless_it_is_too_long_or_not_there(

@@ -9,7 +9,7 @@ import yaml
 from faultlab.contract.labels import SCENARIO
 from faultlab_operator.api import Scenario
 from faultlab_operator.scenario.manifests import own_systems, system_manifest
-from faultlab_operator.scenario.plain import not_rolled_out, objections, why_not_ready
+from faultlab_operator.scenario.raw.manifests import not_rolled_out, objections, why_not_ready
 
 POD = "spec.template.spec"
 CONTAINER = f"{POD}.containers.0"

@@ -12,9 +12,9 @@ from faultlab.contract.run import MemberView, VerdictDocument
 from faultlab.history.events import read_events
 from faultlab_operator.errors import Unavailable
 from faultlab_operator.http.live import LiveViews
-from faultlab_operator.scenario import telling
+from faultlab_operator.runs.record import read_record
+from faultlab_operator.scenario.collection import run_events
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
-from faultlab_operator.scenario.record import read_record
 
 from .surroundings import LEADS, NAMESPACE, JudgeHere, Lab, elected, events_of, run
 
@@ -231,7 +231,7 @@ async def test_a_system_that_was_there_before_is_used_recorded_and_left_standing
 async def test_who_waits_long_for_a_system_is_told_what_it_lacks(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(telling, "SLOW_TO_START", timedelta())
+    monkeypatch.setattr(run_events, "SLOW_TO_START", timedelta())
     made = {"kind": "ExistingSystem", "metadata": {"name": "store", "namespace": NAMESPACE}}
     lab.kube.put(made)
     lacking = {"type": "Ready", "status": "False", "message": "write spec.credentials"}

@@ -4,7 +4,7 @@ import pytest
 
 from faultlab.history.events import Event
 from faultlab.history.operations import UNEQUAL, pair_events
-from faultlab_operator.scenario.serving import share_served
+from faultlab_operator.judge.served_ratio import share_served
 
 
 def share(*ends: tuple[str, str, str | None], missed: int = 0) -> float | None:

@@ -7,10 +7,10 @@ import msgspec
 import pytest
 
 from faultlab.contract.run import CutEdge, VerdictDocument
-from faultlab_operator.scenario.hearing import Hearing
-from faultlab_operator.scenario.linearizability import faultlab_checker
-from faultlab_operator.scenario.recorded import load_run
-from faultlab_operator.scenario.verdict import judge
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.reachability import Hearing
+from faultlab_operator.judge.verdict import judge
 
 from .sample import CUT_AT, HEALED_AT, MEMBERS, MS, SPEC, S, Sample, at, sample
 from .split_brain import split_brain

@@ -8,11 +8,11 @@ import pytest
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.history.events import Event
-from faultlab_operator.scenario.errors import RecordError, SpecError
-from faultlab_operator.scenario.expectations import objections
-from faultlab_operator.scenario.linearizability import faultlab_checker
-from faultlab_operator.scenario.recorded import load_run
-from faultlab_operator.scenario.verdict import judge
+from faultlab_operator.judge.expectations import objections
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.verdict import judge
+from faultlab_operator.runs.errors import RecordError, SpecError
 
 from .sample import CUT_AT, HEALED_AT, MEMBERS, MS, SPEC, S, Sample, at, sample
 

@@ -4,9 +4,9 @@ from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
 
-from faultlab_operator.api.base import Column, Rule, ShownName, worded
-from faultlab_operator.api.duration import PATTERN, Duration
 from faultlab_operator.faults.resource import CHOSEN, FaultResource, FaultSpec, FaultStatus, Side
+from faultlab_operator.resources.base import Column, Rule, ShownName, worded
+from faultlab_operator.resources.duration import PATTERN, Duration
 
 MIN_PPM: Final = 1000
 """What is less cannot be told from noise by looking for some milliseconds."""

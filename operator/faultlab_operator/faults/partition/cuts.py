@@ -12,7 +12,7 @@ from faultlab_operator.faults.partition.resource import Cut, NetworkPartition
 from faultlab_operator.faults.partition.selection import Selection, select
 from faultlab_operator.faults.pods import PodAt, family, ways
 from faultlab_operator.faults.roles import Members
-from faultlab_operator.scenario.hearing import Hearing
+from faultlab_operator.judge.reachability import Hearing
 
 OBSTACLES = frozenset({"AlreadyPartitioned", "NoCommonAddressFamily", "TooFewMembers"})
 

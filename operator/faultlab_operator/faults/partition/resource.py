@@ -4,9 +4,9 @@ from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field
 
-from faultlab_operator.api.base import Column, Model, Rule, ShownName, Time
-from faultlab_operator.api.duration import Duration
 from faultlab_operator.faults.resource import BY_SYSTEM, FaultResource, FaultSpec, FaultStatus, Members, Side
+from faultlab_operator.resources.base import Column, Model, Rule, ShownName, Time
+from faultlab_operator.resources.duration import Duration
 
 TopologyType = Literal["isolate", "halves", "minority", "bridge", "majoritiesRing", "oneWay", "groups"]
 Direction = Literal["both", "in", "out"]

@@ -4,9 +4,9 @@ from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field
 
-from faultlab_operator.api.base import Column, Model, Rule, ShownName, Time
-from faultlab_operator.api.duration import Duration, cel_pattern
 from faultlab_operator.faults.resource import CHOSEN, FaultResource, FaultSpec, FaultStatus, Side
+from faultlab_operator.resources.base import Column, Model, Rule, ShownName, Time
+from faultlab_operator.resources.duration import Duration, cel_pattern
 
 SignalName = Literal["KILL", "TERM", "INT", "QUIT", "ABRT", "SEGV"]
 

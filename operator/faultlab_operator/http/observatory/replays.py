@@ -11,10 +11,10 @@ from aiohttp import web
 
 from faultlab.contract.observatory import Difference, Differences
 from faultlab_operator.http.artifacts import is_name
-from faultlab_operator.http.observatory.proofs import proofs, read_verdict
-from faultlab_operator.scenario.errors import RecordError
-from faultlab_operator.scenario.record import RUN_FILE
-from faultlab_operator.scenario.store import RunStore, StoredRun
+from faultlab_operator.replay.proofs import proofs, read_verdict
+from faultlab_operator.runs.errors import RecordError
+from faultlab_operator.runs.record import RUN_FILE
+from faultlab_operator.runs.store import RunStore, StoredRun
 
 AT_ONCE: Final = 2
 PATIENCE_S: Final = 60.0
@@ -92,7 +92,7 @@ async def _tell(directory: Path) -> bytes:
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
-        "faultlab_operator.http.observatory.replay",
+        "faultlab_operator.replay.playback",
         str(directory),
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,

@@ -6,13 +6,13 @@ from collections.abc import AsyncIterator, Callable
 
 from aiohttp import web
 
-from faultlab_operator.core import Services
-from faultlab_operator.http.observatory.deeds import DeedsDoor
+from faultlab_operator.http.observatory.actions import DeedsDoor
 from faultlab_operator.http.observatory.journal import Journal
 from faultlab_operator.http.observatory.replays import Replays
 from faultlab_operator.http.observatory.stream import Stream
-from faultlab_operator.http.observatory.watching import Watching
-from faultlab_operator.scenario.store import RunStore
+from faultlab_operator.http.observatory.watcher import Watching
+from faultlab_operator.runs.store import RunStore
+from faultlab_operator.services import Services
 
 
 class Observatory:

@@ -12,7 +12,7 @@ from typing import Final
 from aiohttp import web
 
 from faultlab_operator.http.observatory.journal import KEPT_MS, Journal
-from faultlab_operator.http.observatory.watching import Watching
+from faultlab_operator.http.observatory.watcher import Watching
 
 MOST_VIEWERS: Final = 200
 SILENCE_S: Final = 10.0

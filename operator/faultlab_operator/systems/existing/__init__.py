@@ -8,7 +8,7 @@ from faultlab_operator.systems.contract import System, SystemReconciler
 from faultlab_operator.systems.existing.resource import ExistingSystem
 
 if TYPE_CHECKING:
-    from faultlab_operator.core import Services
+    from faultlab_operator.services import Services
 
 
 def _reconciler(services: "Services") -> SystemReconciler:

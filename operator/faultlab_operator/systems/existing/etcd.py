@@ -8,7 +8,7 @@ import msgspec
 
 from faultlab.contract.addresses import host_port, url_host
 from faultlab_operator.systems.existing.problem import Unsuitable
-from faultlab_operator.systems.existing.seen import Login, Seen
+from faultlab_operator.systems.existing.server_status import Login, Seen
 
 LONGEST_REPLY: Final = 64 * 1024
 CLIENT_PORT: Final = 2379

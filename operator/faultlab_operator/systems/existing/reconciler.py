@@ -13,17 +13,18 @@ from typing import Final
 
 from pydantic import ValidationError
 
-from faultlab_operator.core import Key, Services
+from faultlab_operator.children.external_pods import is_kept
+from faultlab_operator.children.ownership import is_going
+from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, NotFound
-from faultlab_operator.handlers.guests import is_kept
-from faultlab_operator.handlers.ownership import is_going
-from faultlab_operator.handlers.problems import model_problem
 from faultlab_operator.kube.conditions import condition_is
-from faultlab_operator.systems.existing.looks import Looks
+from faultlab_operator.services import Services
+from faultlab_operator.systems.existing.poller import Looks
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystem, ExistingSystemStatus
-from faultlab_operator.systems.existing.seen import Login
 from faultlab_operator.systems.existing.selection import Guest, check_namespace, find_guests
+from faultlab_operator.systems.existing.server_status import Login
 from faultlab_operator.systems.existing.status import news, observed, refused
 
 UNSETTLED_S: Final = 1.0

@@ -9,7 +9,7 @@ from typing import Final
 from faultlab.contract.addresses import host_port
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resp import Strange, ask
-from faultlab_operator.systems.existing.seen import Login, Seen
+from faultlab_operator.systems.existing.server_status import Login, Seen
 
 _REFUSALS: Final = {
     "-NOAUTH": (

@@ -4,7 +4,7 @@ from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
 
-from faultlab_operator.api.base import (
+from faultlab_operator.resources.base import (
     AGE,
     DNS_LABEL,
     SYSTEM_NAME,
@@ -17,7 +17,7 @@ from faultlab_operator.api.base import (
     Status,
     worded,
 )
-from faultlab_operator.api.containers import SecretName
+from faultlab_operator.resources.containers import SecretName
 
 Speaks = Literal["redis", "etcd"]
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from faultlab.contract.labels import CHAOS, SYSTEM_KIND, SYSTEM_NAME
-from faultlab_operator.handlers.ownership import is_going
+from faultlab_operator.children.ownership import is_going
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import MOST_MEMBERS, ExistingSystem, PodSelector
 

@@ -5,10 +5,10 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from faultlab.contract.run import MemberView, who_leads
-from faultlab_operator.api import Condition
+from faultlab_operator.children.status_types import Announcement, Said
 from faultlab_operator.core.clock import parse_rfc3339
-from faultlab_operator.handlers.saying import Announcement, Said
 from faultlab_operator.kube.conditions import set_condition
+from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystem, ExistingSystemStatus, GuestStatus
 from faultlab_operator.systems.existing.selection import NOTHING_SELECTED, Guest

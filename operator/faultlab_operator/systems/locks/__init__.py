@@ -15,10 +15,10 @@ from faultlab_operator.systems.locks.checks import (
 from faultlab_operator.systems.locks.contents import contents_agree, nothing_seen
 from faultlab_operator.systems.locks.members import CLIENTS, GUARD, HOLDER, SERVER, locker_names, places
 from faultlab_operator.systems.locks.resource import LockComparison, LockComparisonSpec
-from faultlab_operator.systems.locks.showing import holds
+from faultlab_operator.systems.locks.view import holds
 
 if TYPE_CHECKING:
-    from faultlab_operator.core import Services
+    from faultlab_operator.services import Services
 
 
 def _reconciler(services: "Services") -> SystemReconciler:

@@ -23,8 +23,8 @@ from faultlab_operator.systems.locks.incidents import (
     seconds,
 )
 from faultlab_operator.systems.locks.members import CLIENTS
-from faultlab_operator.systems.locks.pace import at_work_together, measured, pace_of, step_of
 from faultlab_operator.systems.locks.resource import LockComparisonSpec, Steps
+from faultlab_operator.systems.locks.throughput import at_work_together, measured, pace_of, step_of
 
 NS_PER_S: Final = 1_000_000_000
 

@@ -5,9 +5,7 @@ from typing import Any, Final
 from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.contract.locks import LockersConfig
 from faultlab.contract.ports import ADMIN_PORT, CLIENT_PORT, LOCUST_PORT
-from faultlab_operator.api import API_VERSION
-from faultlab_operator.api.containers import Resources
-from faultlab_operator.render.common import (
+from faultlab_operator.children.common import (
     CONTAINER_SECURITY,
     POD_SECURITY,
     Object,
@@ -17,7 +15,9 @@ from faultlab_operator.render.common import (
     http_probe,
     selector_labels,
 )
-from faultlab_operator.render.members import headless_service, member_pod
+from faultlab_operator.children.members import headless_service, member_pod
+from faultlab_operator.resources.base import API_VERSION
+from faultlab_operator.resources.containers import Resources
 from faultlab_operator.systems.locks.members import (
     CLIENTS,
     GUARD,

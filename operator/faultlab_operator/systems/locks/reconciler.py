@@ -5,22 +5,23 @@ from typing import Final
 
 from pydantic import ValidationError
 
-from faultlab_operator.core import Key, Services
+from faultlab_operator.children.apply import REAPPLY_S, follow_pods
+from faultlab_operator.children.ownership import controller_uid, is_going
+from faultlab_operator.children.status_types import Said
+from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import BadSpec, Refused
-from faultlab_operator.handlers.children import REAPPLY_S, follow_pods
-from faultlab_operator.handlers.ownership import controller_uid, is_going
-from faultlab_operator.handlers.problems import model_problem
-from faultlab_operator.handlers.saying import Said
 from faultlab_operator.kube.conditions import condition_is
+from faultlab_operator.services import Services
 from faultlab_operator.systems.locks.children import client_children, server_children
+from faultlab_operator.systems.locks.events import LockNews
 from faultlab_operator.systems.locks.members import (
     GUARD,
     guard_name,
     locker_names,
     places,
 )
-from faultlab_operator.systems.locks.news import LockNews
 from faultlab_operator.systems.locks.resource import LockComparison
 from faultlab_operator.systems.locks.status import LocksStatus, comparison_status
 

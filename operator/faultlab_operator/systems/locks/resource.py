@@ -4,7 +4,7 @@ from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
 
-from faultlab_operator.api.base import (
+from faultlab_operator.resources.base import (
     AGE,
     Column,
     Model,
@@ -13,7 +13,7 @@ from faultlab_operator.api.base import (
     Status,
     system_name_rules,
 )
-from faultlab_operator.api.duration import Duration, cel_pattern
+from faultlab_operator.resources.duration import Duration, cel_pattern
 
 BackendType = Literal["redis", "redlock", "etcd", "raft"]
 SERVERS: Final[dict[str, int]] = {"redis": 1, "redlock": 5, "etcd": 3, "raft": 3}

@@ -9,7 +9,7 @@ import msgspec
 from faultlab.contract.locks import LockCounts, LockersStatus
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView
-from faultlab_operator.handlers.saying import Said
+from faultlab_operator.children.status_types import Said
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.systems.locks.members import guard_name, locker_names
 from faultlab_operator.systems.locks.resource import (

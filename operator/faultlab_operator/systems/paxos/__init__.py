@@ -16,8 +16,8 @@ from faultlab_operator.systems.contract import (
 from faultlab_operator.systems.paxos.resource import PaxosGroup, PaxosGroupSpec
 
 if TYPE_CHECKING:
-    from faultlab_operator.core import Services
-    from faultlab_operator.render.group import Plan
+    from faultlab_operator.children.group import Plan
+    from faultlab_operator.services import Services
 
 
 _ROLES: Final = ("proposer", "acceptor", "learner")
@@ -25,7 +25,7 @@ _ROLES: Final = ("proposer", "acceptor", "learner")
 
 
 def _plan(group: PaxosGroup) -> "Plan":
-    from faultlab_operator.render.group import Plan
+    from faultlab_operator.children.group import Plan
 
     spec = group.spec
     roles = {role: getattr(spec, f"{role}s") for role in _ROLES}
@@ -34,13 +34,13 @@ def _plan(group: PaxosGroup) -> "Plan":
 
 def _reconciler(services: "Services") -> SystemReconciler:
     # Imported late: it rests on rooms that rest on the table of systems.
-    from faultlab_operator.handlers.group import GroupReconciler
+    from faultlab_operator.children.group_reconciler import GroupReconciler
 
     return GroupReconciler(services, PaxosGroup, _plan)
 
 
 def _members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
-    from faultlab_operator.render.group import group_members
+    from faultlab_operator.children.group import group_members
 
     spec, fields = manifest.get("spec") or {}, PaxosGroupSpec.model_fields
     roles = {role: int(spec.get(f"{role}s") or fields[f"{role}s"].default) for role in _ROLES}
@@ -49,7 +49,7 @@ def _members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
 
 def _doors(group: PaxosGroup) -> tuple[PeerAddress, ...]:
     """The proposers: who asks one of them hears what is chosen, and not what it happens to know."""
-    from faultlab_operator.render.group import group_addresses
+    from faultlab_operator.children.group import group_addresses
 
     return tuple(member for member in group_addresses(group, _plan(group)) if member.role == "proposer")
 

@@ -4,8 +4,8 @@ from typing import ClassVar, Literal
 
 from pydantic import Field
 
-from faultlab_operator.api.base import Model, Rule
-from faultlab_operator.api.group import Group, GroupSpec
+from faultlab_operator.resources.base import Model, Rule
+from faultlab_operator.resources.group import Group, GroupSpec
 
 
 class Testing(Model):

@@ -9,7 +9,7 @@ from faultlab_operator.systems.raft.children import member_names, peer_addresses
 from faultlab_operator.systems.raft.resource import RaftCluster
 
 if TYPE_CHECKING:
-    from faultlab_operator.core import Services
+    from faultlab_operator.services import Services
 
 
 def _reconciler(services: "Services") -> SystemReconciler:

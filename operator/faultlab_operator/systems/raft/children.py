@@ -6,9 +6,7 @@ from dataclasses import dataclass
 from typing import Any, Final, Literal
 
 from faultlab.contract.member import PeerAddress, RaftConfig
-from faultlab_operator.api import RaftCluster
-from faultlab_operator.api.quantity import quantity
-from faultlab_operator.render.common import (
+from faultlab_operator.children.common import (
     CONFIG_HASH,
     Object,
     child_labels,
@@ -17,13 +15,15 @@ from faultlab_operator.render.common import (
     digest,
     selector_labels,
 )
-from faultlab_operator.render.members import (
+from faultlab_operator.children.members import (
     PEER_KEY_FILE,
     data_claim,
     headless_service,
     member_files,
     member_pod,
 )
+from faultlab_operator.resources.quantity import quantity
+from faultlab_operator.systems.raft.resource import RaftCluster
 
 APP: Final = "raft"
 COMPONENT: Final = "member"

@@ -7,14 +7,15 @@ from typing import Any, Final
 from pydantic import ValidationError
 
 from faultlab.contract.member import RaftStatus
-from faultlab_operator.api import Condition, RaftCluster
-from faultlab_operator.core import Key, Services
+from faultlab_operator.children.apply import REAPPLY_S, ChildrenKeeper, follow_pods
+from faultlab_operator.children.ownership import controller_uid, is_going, volumes_are_going
+from faultlab_operator.children.peer_key import PeerKeys
+from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.core import Key
 from faultlab_operator.errors import Refused, SecretUnusable
-from faultlab_operator.handlers.children import REAPPLY_S, ChildrenKeeper, follow_pods
-from faultlab_operator.handlers.ownership import controller_uid, is_going, volumes_are_going
-from faultlab_operator.handlers.peer_key import PeerKeys
-from faultlab_operator.handlers.problems import model_problem
 from faultlab_operator.kube.conditions import condition_is, set_condition
+from faultlab_operator.resources.base import Condition
+from faultlab_operator.services import Services
 from faultlab_operator.systems.raft.children import (
     config_hash_of,
     member_names,
@@ -24,11 +25,12 @@ from faultlab_operator.systems.raft.children import (
 )
 from faultlab_operator.systems.raft.elections import ElectionAnnouncer
 from faultlab_operator.systems.raft.membership import SETTLED, MembershipKeeper, Outcome, membership_news
-from faultlab_operator.systems.raft.problems import cluster_problem
+from faultlab_operator.systems.raft.resource import RaftCluster
 from faultlab_operator.systems.raft.roller import Roller
 from faultlab_operator.systems.raft.rollout import look
 from faultlab_operator.systems.raft.status import cluster_status, is_rolled_out, rollout_news
 from faultlab_operator.systems.raft.summary import summarise
+from faultlab_operator.systems.raft.validation import cluster_problem
 
 log = logging.getLogger(__name__)
 

@@ -4,7 +4,7 @@ from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field
 
-from faultlab_operator.api.base import (
+from faultlab_operator.resources.base import (
     AGE,
     NOT_A_LOADS_NAME,
     Column,
@@ -15,9 +15,9 @@ from faultlab_operator.api.base import (
     Status,
     system_name_rules,
 )
-from faultlab_operator.api.containers import Image, Resources, SecretName
-from faultlab_operator.api.duration import Duration, cel_pattern
-from faultlab_operator.api.quantity import Quantity
+from faultlab_operator.resources.containers import Image, Resources, SecretName
+from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.quantity import Quantity
 
 
 def _written(*names: str) -> str:

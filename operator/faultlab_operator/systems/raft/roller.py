@@ -5,13 +5,14 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from faultlab.contract.run import MemberView
-from faultlab_operator.api import RaftCluster
-from faultlab_operator.core import Key, Services
+from faultlab_operator.children.peer_key import PeerKeys
+from faultlab_operator.children.status_types import Announcement
+from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
-from faultlab_operator.handlers.peer_key import PeerKeys
-from faultlab_operator.handlers.saying import Announcement
+from faultlab_operator.services import Services
+from faultlab_operator.systems.raft.admin_commands import hand_over, patience_s
 from faultlab_operator.systems.raft.children import config_hash_of
-from faultlab_operator.systems.raft.orders import hand_over, patience_s
+from faultlab_operator.systems.raft.resource import RaftCluster
 from faultlab_operator.systems.raft.rollout import Member, look, next_to_restart, successor
 from faultlab_operator.systems.raft.summary import Summary, summarise
 

@@ -15,8 +15,8 @@ from typing import Any, Final, Literal
 
 from faultlab.contract.member import RaftStatus
 from faultlab.contract.run import MemberView
-from faultlab_operator.handlers.ownership import is_going
-from faultlab_operator.render.common import CONFIG_HASH
+from faultlab_operator.children.common import CONFIG_HASH
+from faultlab_operator.children.ownership import is_going
 from faultlab_operator.systems.raft.summary import summarise
 
 CLOSE: Final = 1000

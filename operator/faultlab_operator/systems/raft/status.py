@@ -5,15 +5,15 @@ from datetime import datetime
 from typing import Final
 
 from faultlab.contract.member import ConfigurationStatus
-from faultlab_operator.api import Condition, RaftCluster, RaftClusterStatus
+from faultlab_operator.children.status_types import Announcement, Said
 from faultlab_operator.core.clock import parse_rfc3339
-from faultlab_operator.handlers.saying import Announcement, Said
 from faultlab_operator.kube.conditions import condition_is, set_condition
+from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.raft.children import raft_selector
 from faultlab_operator.systems.raft.membership.configuration import as_status, ids, names
 from faultlab_operator.systems.raft.membership.plan import INITIALIZED
 from faultlab_operator.systems.raft.membership.words import BLOCKED, SETTLED, Outcome, membership_said
-from faultlab_operator.systems.raft.resource import MemberStatus
+from faultlab_operator.systems.raft.resource import MemberStatus, RaftCluster, RaftClusterStatus
 from faultlab_operator.systems.raft.rollout import Member, awaited
 from faultlab_operator.systems.raft.summary import Summary
 

@@ -7,13 +7,13 @@ from faultlab_operator.systems.contract import MembersCheck, MembersMeasure, Sys
 from faultlab_operator.systems.sharding.account import account
 from faultlab_operator.systems.sharding.checks import single_owner
 from faultlab_operator.systems.sharding.heat import balance
-from faultlab_operator.systems.sharding.refusing import refused
+from faultlab_operator.systems.sharding.rejections import refused
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import node_addresses, node_names, nodes_in, weak_reads
-from faultlab_operator.systems.sharding.showing import spread, spread_seen
+from faultlab_operator.systems.sharding.view import spread, spread_seen
 
 if TYPE_CHECKING:
-    from faultlab_operator.core import Services
+    from faultlab_operator.services import Services
 
 
 def _reconciler(services: "Services") -> SystemReconciler:

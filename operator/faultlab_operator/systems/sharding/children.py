@@ -6,7 +6,7 @@ from typing import Final
 import msgspec
 
 from faultlab.contract.sharding import StoreSettings
-from faultlab_operator.render.common import (
+from faultlab_operator.children.common import (
     CONFIG_HASH,
     Object,
     child_labels,
@@ -15,7 +15,7 @@ from faultlab_operator.render.common import (
     digest,
     selector_labels,
 )
-from faultlab_operator.render.members import data_claim, headless_service, member_files, member_pod
+from faultlab_operator.children.members import data_claim, headless_service, member_files, member_pod
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import shards_config, store_settings
 

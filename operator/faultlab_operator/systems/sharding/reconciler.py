@@ -7,17 +7,18 @@ from typing import Any, Final
 from pydantic import ValidationError
 
 from faultlab.contract.sharding import ShardsStatus
-from faultlab_operator.core import Key, Services
+from faultlab_operator.children.apply import ChildrenKeeper, follow_pods
+from faultlab_operator.children.ownership import controller_uid, is_going, volumes_are_going
+from faultlab_operator.children.peer_key import PeerKeys
+from faultlab_operator.children.status_types import Said
+from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, Refused, SecretUnusable
-from faultlab_operator.handlers.children import ChildrenKeeper, follow_pods
-from faultlab_operator.handlers.ownership import controller_uid, is_going, volumes_are_going
-from faultlab_operator.handlers.peer_key import PeerKeys
-from faultlab_operator.handlers.problems import model_problem
-from faultlab_operator.handlers.saying import Said
 from faultlab_operator.kube.conditions import condition_is
+from faultlab_operator.services import Services
 from faultlab_operator.systems.sharding.children import store_children, store_labels, store_selector
-from faultlab_operator.systems.sharding.keeper import SettingsKeeper, directing
-from faultlab_operator.systems.sharding.news import StoreNews
+from faultlab_operator.systems.sharding.directory_sync import SettingsKeeper, directing
+from faultlab_operator.systems.sharding.events import StoreNews
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import directory_of, node_names
 from faultlab_operator.systems.sharding.status import store_status

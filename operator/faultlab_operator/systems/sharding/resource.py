@@ -4,7 +4,7 @@ from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
-from faultlab_operator.api.base import (
+from faultlab_operator.resources.base import (
     AGE,
     NOT_A_LOADS_NAME,
     Column,

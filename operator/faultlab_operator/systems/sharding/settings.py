@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Mitigation, NodeSettings, Partitioning, ShardsConfig, StoreSettings
-from faultlab_operator.render.members import PEER_KEY_FILE
+from faultlab_operator.children.members import PEER_KEY_FILE
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.spec import (
     DEFAULT_HASH_FUNCTION,

@@ -5,9 +5,9 @@ from typing import Annotated, ClassVar, Final, Literal, get_args
 from pydantic import Field
 
 from faultlab.contract.sharding import Cure, HashFunction, Mitigation, MitigatorMode, PartitioningType
-from faultlab_operator.api.base import Model, Rule
-from faultlab_operator.api.containers import Image, Resources
-from faultlab_operator.api.duration import Duration
+from faultlab_operator.resources.base import Model, Rule
+from faultlab_operator.resources.containers import Image, Resources
+from faultlab_operator.resources.duration import Duration
 from faultlab_operator.systems.raft.resource import Storage
 
 MOST_NODES: Final = 32

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from faultlab.contract.run import MemberView
 from faultlab.contract.sharding import ShardsStatus
-from faultlab_operator.handlers.saying import Said
+from faultlab_operator.children.status_types import Said
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.systems.raft.rollout import pod_trouble
 from faultlab_operator.systems.sharding.children import store_selector

@@ -4,8 +4,7 @@ from collections.abc import Iterable, Mapping
 
 from faultlab.contract.member import ConfigurationStatus, MemberIdentity, RaftStatus
 from faultlab.contract.run import MemberView, who_leads
-from faultlab_operator.api import RaftCluster
-from faultlab_operator.systems.raft.resource import Configuration, ConfigurationMember
+from faultlab_operator.systems.raft.resource import Configuration, ConfigurationMember, RaftCluster
 
 
 def answering(views: Mapping[str, MemberView]) -> list[RaftStatus]:

@@ -6,10 +6,11 @@ from typing import Any
 
 from faultlab.contract.member import MembershipReply, MembershipRequest, RaftStatus
 from faultlab.contract.run import MemberView
-from faultlab_operator.api import RaftCluster
-from faultlab_operator.core import Key, Services
+from faultlab_operator.children.peer_key import PeerKeys
+from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
-from faultlab_operator.handlers.peer_key import PeerKeys
+from faultlab_operator.services import Services
+from faultlab_operator.systems.raft.admin_commands import change_membership, patience_s
 from faultlab_operator.systems.raft.children import raft_selector
 from faultlab_operator.systems.raft.membership.configuration import (
     believed_leader,
@@ -24,7 +25,7 @@ from faultlab_operator.systems.raft.membership.refusals import (
     replaced_pods,
 )
 from faultlab_operator.systems.raft.membership.words import Outcome
-from faultlab_operator.systems.raft.orders import change_membership, patience_s
+from faultlab_operator.systems.raft.resource import RaftCluster
 
 log = logging.getLogger(__name__)
 

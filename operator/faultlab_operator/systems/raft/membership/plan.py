@@ -1,7 +1,6 @@
 """What a cluster's children and its leader are to be told, given what is known: pure functions."""
 
 from faultlab.contract.member import ConfigurationStatus, MembershipRequest, PeerAddress
-from faultlab_operator.api import RaftCluster
 from faultlab_operator.kube.conditions import condition_is
 from faultlab_operator.systems.raft.children import (
     Membership,
@@ -13,6 +12,7 @@ from faultlab_operator.systems.raft.children import (
 )
 from faultlab_operator.systems.raft.membership.configuration import ids, is_exactly, names
 from faultlab_operator.systems.raft.membership.refusals import Refusal
+from faultlab_operator.systems.raft.resource import RaftCluster
 
 INITIALIZED = "Initialized"
 """Condition: the cluster was Ready once. It stays, whatever befalls the members later."""

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from faultlab.contract.member import EXIT_DATA, ConfigurationStatus
 from faultlab.contract.run import MemberView
-from faultlab_operator.handlers.ownership import is_going
+from faultlab_operator.children.ownership import is_going
 from faultlab_operator.systems.raft.membership.configuration import following, ids, names
 
 REFUSED_AS: Final = "faultlab.dev/refused-as"

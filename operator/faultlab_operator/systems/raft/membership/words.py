@@ -5,13 +5,18 @@ from dataclasses import dataclass
 from typing import Final
 
 from faultlab.contract.member import ConfigurationStatus, RaftStatus
-from faultlab_operator.api import Condition, RaftCluster, RaftClusterStatus
-from faultlab_operator.handlers.saying import Announcement, Said
+from faultlab_operator.children.status_types import Announcement, Said
+from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.raft.children import Membership
 from faultlab_operator.systems.raft.membership.configuration import is_exactly, names
 from faultlab_operator.systems.raft.membership.plan import founders, must_wait, wanted_names
 from faultlab_operator.systems.raft.membership.refusals import Refusal
-from faultlab_operator.systems.raft.resource import Configuration, ConfigurationMember
+from faultlab_operator.systems.raft.resource import (
+    Configuration,
+    ConfigurationMember,
+    RaftCluster,
+    RaftClusterStatus,
+)
 
 SETTLED: Final = "MembershipSettled"
 """The condition's type."""

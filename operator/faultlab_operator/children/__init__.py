@@ -1,0 +1,1 @@
+"""Shared by the reconcilers of systems: rendering child objects, applying them, and ownership."""

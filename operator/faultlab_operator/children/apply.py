@@ -1,0 +1,80 @@
+"""What a system consists of: its resource's children are applied, and its members' pods followed."""
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+from faultlab.contract.member import MemberStatus
+from faultlab_operator.children.common import digest
+from faultlab_operator.children.ownership import is_going
+from faultlab_operator.core import Key
+from faultlab_operator.services import Services
+
+REAPPLY_S: Final = 60.0
+"""Children are applied again after this even if nothing changed, in case somebody changed one of those
+that are not watched."""
+
+
+class _Applied(NamedTuple):
+    """What was applied last."""
+
+    wanted: str
+    """A digest of the children."""
+    generations: Mapping[str, int | None]
+    """Of the StatefulSets after it; another one means that somebody changed a spec."""
+    at: float
+
+
+class ChildrenKeeper:
+    """Applies the children of resources, and only when there is a reason."""
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._applied: dict[Key, _Applied] = {}
+
+    def forget(self, key: Key) -> None:
+        """The resource is gone."""
+        self._applied.pop(key, None)
+
+    def are_applied(self, key: Key, uid: str, children: Sequence[Mapping[str, Any]]) -> bool:
+        """Whether they are there as they were applied, and not for too long."""
+        applied = self._applied.get(key)
+        if applied is None or applied.wanted != digest(uid, children):
+            return False
+        if self._services.clock.monotonic() - applied.at >= REAPPLY_S:
+            return False
+        there = {
+            name: self._services.cache.get("StatefulSet", key.namespace, name) for name in applied.generations
+        }
+        return all(
+            found is not None and found["metadata"].get("generation") == applied.generations[name]
+            for name, found in there.items()
+        )
+
+    async def apply(self, key: Key, uid: str, children: Sequence[dict[str, Any]]) -> None:
+        """Raises Refused if the API server refuses one."""
+        if self.are_applied(key, uid, children):
+            return
+        now, generations = self._services.clock.monotonic(), dict[str, int | None]()
+        for child in children:
+            answer = await self._services.kube.apply(child)
+            if child["kind"] == "StatefulSet":
+                generations[child["metadata"]["name"]] = answer["metadata"].get("generation")
+        self._applied[key] = _Applied(digest(uid, children), generations, now)
+
+
+def follow_pods(
+    services: Services,
+    key: Key,
+    names: Sequence[str],
+    pods: Collection[Mapping[str, Any]],
+    says: type[MemberStatus],
+) -> None:
+    """Has members followed whose pods have an address. `pods` may have others, and some that are going."""
+    there = {pod["metadata"]["name"]: pod for pod in pods if not is_going(pod)}
+    addresses = {
+        name: str(address)
+        for name in names
+        if (address := ((there.get(name) or {}).get("status") or {}).get("podIP"))
+    }
+    uids = {name: pod["metadata"]["uid"] for name, pod in there.items()}
+    services.members.follow(key, tuple(names), addresses, uids, says=says)

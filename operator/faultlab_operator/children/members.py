@@ -1,0 +1,141 @@
+"""What the lab's own members are made of, whatever they run: pod, volume, Service and key."""
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+from faultlab.contract.ports import ADMIN_PORT, CLIENT_PORT, PEER_PORT
+from faultlab_operator.children.common import (
+    CONTAINER_SECURITY,
+    POD_SECURITY,
+    Object,
+    child_metadata,
+    http_probe,
+    resources,
+)
+from faultlab_operator.resources.base import Metadata
+from faultlab_operator.resources.containers import Resources
+
+_PEERS_FOLDER: Final = "/etc/faultlab/peers"
+PEER_KEY_FILE: Final = f"{_PEERS_FOLDER}/key"
+"""For the members' configuration."""
+
+_SILENCE_ALLOWED_S: Final = 3900
+"""Longer than the longest fault (1 h): a kubelet cannot tell a paused member from a hung one."""
+
+_PORTS: Final = {"client": CLIENT_PORT, "peer": PEER_PORT, "admin": ADMIN_PORT}
+
+
+def member_files(name: str) -> list[tuple[str, str, Object]]:
+    """What every member reads and never writes: volume, path, source. `name` is the system's."""
+    return [
+        ("config", "/config", {"configMap": {"name": f"{name}-config"}}),
+        ("peers", _PEERS_FOLDER, {"secret": {"secretName": _peer_secret_name(name)}}),
+    ]
+
+
+def member_pod(
+    program: str,
+    image: str,
+    files: Sequence[tuple[str, str, Object]],
+    selector: dict[str, str],
+    wanted: Resources,
+    stops_within_s: int,
+) -> Object:
+    """A pod that runs `faultlab-node PROGRAM`; `selector` selects all that should not share a node."""
+    return {
+        "terminationGracePeriodSeconds": stops_within_s,
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        "securityContext": POD_SECURITY,
+        "affinity": _spread(selector),
+        "containers": [
+            {
+                "name": "member",
+                "image": image,
+                "imagePullPolicy": "IfNotPresent",
+                "command": ["faultlab-node", program, "--config", "/config/config.json"],
+                "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
+                "ports": [
+                    {"name": name, "containerPort": port, "protocol": "TCP"} for name, port in _PORTS.items()
+                ],
+                "resources": resources(wanted),
+                "securityContext": CONTAINER_SECURITY,
+                "livenessProbe": http_probe(
+                    "/healthz", "admin", period_s=5, failures=_SILENCE_ALLOWED_S // 5, timeout_s=3, delay_s=10
+                ),
+                "readinessProbe": http_probe("/readyz", "admin", period_s=1, failures=2),
+                # Why a member refused to start is in its pod's status.
+                "terminationMessagePolicy": "FallbackToLogsOnError",
+                "volumeMounts": [
+                    *({"name": volume, "mountPath": path, "readOnly": True} for volume, path, _ in files),
+                    {"name": "data", "mountPath": "/data"},
+                    {"name": "tmp", "mountPath": "/tmp"},
+                ],
+            }
+        ],
+        "volumes": [
+            *({"name": volume, **source} for volume, _, source in files),
+            {"name": "tmp", "emptyDir": {}},
+        ],
+    }
+
+
+def headless_service(metadata: Object, selector: dict[str, str]) -> Object:
+    """Names members that are not ready too, or they could never meet to become it."""
+    return {
+        "apiVersion": "v1",
+        "kind": "Service",
+        "metadata": metadata,
+        "spec": {
+            "clusterIP": "None",
+            "publishNotReadyAddresses": True,
+            "selector": selector,
+            "ports": [
+                {"name": name, "port": port, "targetPort": name, "protocol": "TCP"}
+                for name, port in _PORTS.items()
+            ],
+        },
+    }
+
+
+def data_claim(labels: dict[str, str], size: str, storage_class_name: str | None) -> Object:
+    """The template of the volume at /data."""
+    spec: dict[str, Any] = {
+        "accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": {"storage": size}},
+    }
+    if storage_class_name is not None:
+        spec["storageClassName"] = storage_class_name
+    return {
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": {"name": "data", "labels": labels},
+        "spec": spec,
+    }
+
+
+def peer_secret(kind: str, owner: Metadata, labels: dict[str, str]) -> Object:
+    """The metadata of the Secret with the key by which members prove themselves to each other. It is made
+    once and never written again, so it is not among the children that are applied."""
+    return child_metadata(_peer_secret_name(owner.name), kind, owner, labels)
+
+
+def _peer_secret_name(name: str) -> str:
+    return f"{name}-peers"
+
+
+def _spread(selector: dict[str, str]) -> Object:
+    """Members on different nodes where there are several."""
+    return {
+        "podAntiAffinity": {
+            "preferredDuringSchedulingIgnoredDuringExecution": [
+                {
+                    "weight": 100,
+                    "podAffinityTerm": {
+                        "topologyKey": "kubernetes.io/hostname",
+                        "labelSelector": {"matchLabels": selector},
+                    },
+                }
+            ]
+        }
+    }

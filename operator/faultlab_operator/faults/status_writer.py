@@ -1,0 +1,117 @@
+"""A fault's status, its conditions and its Kubernetes Events, written together."""
+
+import asyncio
+from typing import Any
+
+from faultlab_operator.core.cache import Object
+from faultlab_operator.faults.resource import FaultResource, State
+from faultlab_operator.faults.state import of_scenario, passes
+from faultlab_operator.kube.conditions import condition_is, set_condition
+from faultlab_operator.services import Services
+
+
+class Writer:
+    """Collects changes to one fault's status; `save` writes what differs and posts one Event."""
+
+    def __init__(
+        self,
+        services: Services,
+        obj: Object,
+        fault: FaultResource,
+        posting: "set[asyncio.Task[None]]",
+    ) -> None:
+        self.fault = fault
+        self._posting = posting
+        self._services = services
+        self._obj = obj
+
+    @property
+    def namespace(self) -> str:
+        return self.fault.metadata.namespace
+
+    @property
+    def name(self) -> str:
+        return self.fault.metadata.name
+
+    def is_true(self, condition: str) -> bool:
+        return condition_is(self.fault.status.conditions, condition)
+
+    def is_false(self, condition: str) -> bool:
+        return condition_is(self.fault.status.conditions, condition, "False")
+
+    def since(self, condition: str) -> str | None:
+        """When the condition last changed; None where there is none."""
+        conditions = self.fault.status.conditions
+        return next((each.last_transition_time for each in conditions if each.type == condition), None)
+
+    def reason(self, condition: str) -> str | None:
+        """The condition's reason; None where there is none."""
+        conditions = self.fault.status.conditions
+        return next((each.reason for each in conditions if each.type == condition), None)
+
+    def condition(self, kind: str, value: bool | None, reason: str, message: str) -> None:
+        """True, False for good, or None while it is not decided."""
+        status = self.fault.status
+        status.conditions = set_condition(
+            status.conditions,
+            kind,
+            value,
+            reason,
+            message,
+            generation=self.fault.metadata.generation,
+            now=self._services.clock.now(),
+        )
+
+    async def refuse(self, reason: str, message: str) -> None:
+        """This fault cannot be: says why, once, and what comes next."""
+        message += self.what_next(reason)
+        if self.is_false("Selected") and self.fault.status.message == message[:1024]:
+            return
+        self.condition("Selected", False, reason, message)
+        self.fault.status.message = message[:1024]
+        await self.save("Refused", message, warning=True)
+
+    def what_next(self, reason: str) -> str:
+        """The end of a message that says why there is no fault: its spec cannot be changed, and to apply
+        the same again changes nothing. A run's own fault has had its time."""
+        if of_scenario(self._obj) or reason == "Cancelled":
+            return ""
+        if passes(self.fault.kind_name, reason):
+            return "; it is tried again until it can begin, or is deleted"
+        delete = f"kubectl -n {self.namespace} delete {self.fault.kind_name.lower()} {self.name}"
+        return f"; to try again, delete this one first (`{delete}`) and apply it again"
+
+    async def save(self, event: str = "", message: str = "", *, warning: bool = False) -> None:
+        """Writes the status where it changed, and has the Event posted: no cut waits for that."""
+        status = self.fault.status
+        status.observed_generation = self.fault.metadata.generation
+        status.state, status.reason = self._summary()
+        document: dict[str, Any] = status.wire()
+        await self._services.kube.patch_status(
+            self.fault.kind_name, self.namespace, self.name, document, uid=self.fault.metadata.uid
+        )
+        if event:
+            self.post(self._obj, event, message, warning=warning)
+
+    def post(self, about: Object, reason: str, message: str, *, warning: bool) -> None:
+        """Posts an Event in the background."""
+        kind = "Warning" if warning else "Normal"
+        task = asyncio.create_task(self._services.kube.create_event(about, kind, reason, message))
+        self._posting.add(task)
+        task.add_done_callback(self._posting.discard)
+
+    def _summary(self) -> tuple[State, str | None]:
+        """The columns STATE and REASON of `kubectl get`, whose paths cannot choose among conditions."""
+        status = self.fault.status
+        if not self.is_true("Selected"):
+            return "Refused" if self.is_false("Selected") else "Waiting", self.reason("Selected")
+        if self.fault.spec.dry_run:
+            return "DryRun", None
+        if self.is_false("Injected"):
+            return "Failed", self.reason("Injected")
+        problems = [
+            *filter(self.is_false, ("HealVerified", "EffectObserved", "Renewed")),
+            *filter(self.is_true, ("Interrupted", "Restarted")),
+        ]
+        reason = self.reason(problems[0]) if problems else None
+        return "Healed" if status.healed_at else "Active" if status.injected_at else "Injecting", reason

@@ -1,0 +1,126 @@
+"""Choosing what a fault does: what it may touch, whether it is alone, who has which role at this moment."""
+
+import asyncio
+import contextlib
+import random
+
+from faultlab_operator.children.external_pods import TAKES_IN
+from faultlab_operator.errors import KubeError
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.agents import Agents
+from faultlab_operator.faults.contract import Scope
+from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
+from faultlab_operator.faults.pods import COMPONENT
+from faultlab_operator.faults.resource import BY_SYSTEM, FaultResource, FaultStatus
+from faultlab_operator.faults.scope import find_scope, in_words, with_leader
+from faultlab_operator.faults.state import is_healing, is_wanted, namespace_of, parsed
+from faultlab_operator.kube.resources import MANAGED_BY
+from faultlab_operator.services import Services
+
+ANSWERS_WITHIN_S = 0.4
+"""How long members may take to say who leads, and agents what their nodes can do. A member that does not
+answer does not count as leading."""
+
+
+async def choose(services: Services, agents: Agents, fault: FaultResource) -> FaultStatus:
+    """The fault's status with what it does as of now. Raises Refusal and NotYet."""
+    try:
+        scope = find_scope(fault, services.cache)
+    except NotYet as error:
+        if error.reason == "NothingSelected":
+            await _refuse_strangers(services, fault)
+        raise
+    others = _others(services, fault, scope)
+    kind = FAULTS[fault.kind_name]
+    unable: dict[str, str] = {}
+
+    async def look(node: str) -> None:
+        unable[node] = await _why_not(agents, node, kind.needs)
+
+    nodes = {at.node for at in scope.pods.values()}
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(ANSWERS_WITHIN_S):
+            await asyncio.gather(services.members.refresh(scope.system), *(look(node) for node in nodes))
+    status = choose_now(services, fault, scope, others)
+    for name in sorted(kind.touches(fault.model_copy(update={"status": status})) & scope.pods.keys()):
+        node = scope.pods[name].node
+        if unable.get(node):
+            raise Refusal("NodeCannot", f"node {node}, where pod {name} is, cannot do this: {unable[node]}")
+    return status
+
+
+def choose_now(
+    services: Services, fault: FaultResource, scope: Scope, others: tuple[FaultResource, ...] = ()
+) -> FaultStatus:
+    """With the roles that the hub knows. The seed that is used is kept in the fault's status at once."""
+    if fault.status.seed is None:
+        fault.status.seed = fault.spec.seed
+    if fault.status.seed is None:
+        fault.status.seed = random.SystemRandom().randrange(2**32)
+    scope = with_leader(scope, services.members)
+    chosen = fault.model_copy(deep=True)
+    kind = FAULTS[fault.kind_name]
+    kind.choose(chosen, scope, others)
+    does = f"would {kind.describe(chosen, 'do')}" if fault.spec.dry_run else kind.describe(chosen)
+    chosen.status.does = does[:1024]
+    chosen.status.namespace = scope.system.namespace
+    chosen.status.leader_at_injection = fault.status.leader_at_injection or scope.leader
+    return chosen.status
+
+
+async def _refuse_strangers(services: Services, fault: FaultResource) -> None:
+    """Raises Refusal where pods have the labels and are no members: the operator's cache has no such pods."""
+    selector = fault.spec.selector
+    assert selector is not None, "find_scope has refused it"
+    found = []
+    with contextlib.suppress(KubeError):
+        for namespace in selector.namespaces or [fault.metadata.namespace]:
+            found += await services.kube.list("Pod", namespace, selector.label_selectors)
+    own = {MANAGED_BY: "faultlab", COMPONENT: "member"}
+    for pod in found:
+        labels = pod["metadata"].get("labels") or {}
+        missing = [f"{name}={value}" for name, value in own.items() if labels.get(name) != value]
+        if missing:
+            wanted = in_words(selector.label_selectors or {})
+            raise Refusal(
+                "NotMembers",
+                f"pod {pod['metadata']['name']} has the labels {wanted} but is not in a system of the "
+                f"lab (it lacks {' and '.join(missing)}): faults are for members; write selector: "
+                f"{BY_SYSTEM}, or labels that members have; pods that the lab did not make become members by "
+                f"an {TAKES_IN}",
+            )
+
+
+def _others(services: Services, fault: FaultResource, scope: Scope) -> tuple[FaultResource, ...]:
+    """Other faults of the kind that stand on these members, or are about to.
+
+    Raises NotYet where one has ended and its heal is still to be proven: the next would look as if that one
+    had not healed.
+    """
+    now = services.clock.now()
+    standing = []
+    for obj in services.cache.list(fault.kind_name):
+        if obj["metadata"].get("uid") == fault.metadata.uid or namespace_of(obj) != scope.system.namespace:
+            continue
+        wanted = is_wanted(obj, now)
+        if not wanted and not is_healing(obj, now):
+            continue
+        other = parsed(obj)
+        if other is None or not FAULTS[fault.kind_name].touches(other) & set(scope.members):
+            continue
+        if not wanted:
+            raise NotYet("HealNotProven", f"it is not proven yet that {other.metadata.name} has healed")
+        standing.append(other)
+    return tuple(standing)
+
+
+async def _why_not(agents: Agents, node: str, needs: str) -> str:
+    """Why the node cannot do it; empty if it can, or if its agent does not say: then injecting will tell."""
+    try:
+        capabilities = (await agents.capabilities(node)).capabilities
+    except AgentError:
+        return ""
+    found = next((each for each in capabilities if each.name == needs), None)
+    if found is None:
+        return "its agent is older than this operator: wait until the new agent runs there"
+    return "" if found.available else found.message

@@ -1,1 +1,0 @@
-"""Thin handlers: watches into the cache, and LoadTest's reconciler."""

@@ -1,0 +1,283 @@
+"""What people do from the lab's page: each makes the resource that kubectl would, and shows it.
+
+Only with the token: a header that no other site's page can make a browser send, whose value none of them
+knows. `http.guard` refuses their requests by Origin besides.
+"""
+
+import asyncio
+import hmac
+import secrets
+import time
+from collections.abc import Callable, Mapping
+from itertools import takewhile
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+import yaml
+from aiohttp import web
+
+from faultlab.contract.labels import CHAOS
+from faultlab.contract.observatory import TOKEN_HEADER, Deed, Deeds, Done, Order, page_token
+from faultlab_kube.errors import InputError
+from faultlab_kube.parsing import parse_value
+from faultlab_operator.core import Key
+from faultlab_operator.core.cache import Object
+from faultlab_operator.core.keys import key_of
+from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound, Refused
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.contract import Gesture
+from faultlab_operator.faults.state import HEAL_NOW, is_finished
+from faultlab_operator.http.observatory import all_members
+from faultlab_operator.http.observatory.keys import Request, Where, answer_of, typed
+from faultlab_operator.replay.view_model import id_of, speaks_of
+from faultlab_operator.resources.base import API_VERSION
+from faultlab_operator.services import Services
+from faultlab_operator.systems import SYSTEMS
+
+MOST_SECONDS: Final = 3600
+WAITS_S: Final = 5.0
+LONGEST_ORDER: Final = 16 * 1024
+"""Bytes."""
+RUN: Final = Deed("run", "Run a scenario", "scenario")
+HEAL: Final = Deed("heal", "Heal faults", "lab")
+READ: Final = Deed("read", "Read", "key")
+WRITE: Final = Deed("write", "Write", "key")
+
+Manifest = dict[str, Any]
+
+
+class DeedsDoor:
+    """The handlers. `key`: the agents', from which the token is made; empty until it is known."""
+
+    def __init__(self, services: Services, key: Callable[[], str]) -> None:
+        self._services = services
+        self._key = key
+        self._gestures = {gesture.name: (kind, gesture) for kind, gesture in _gestures()}
+
+    def routes(self) -> list[web.RouteDef]:
+        return [web.get("/v1/lab/deeds", self.offered), web.post("/v1/lab/deeds", self.do)]
+
+    async def offered(self, _request: web.Request) -> web.Response:
+        known = [Deed(each.name, each.title, each.on) for _, each in self._gestures.values()]
+        about = await asyncio.to_thread(self._about)
+        runs = [msgspec.structs.replace(RUN, choices=tuple(about), about=about)] if about else []
+        return _json(Deeds((*runs, *known, READ, WRITE, HEAL)))
+
+    async def do(self, request: web.Request) -> web.Response:
+        self._check(request)
+        if (request.content_length or 0) > LONGEST_ORDER:
+            raise web.HTTPRequestEntityTooLarge(LONGEST_ORDER, request.content_length or 0)
+        try:
+            order = msgspec.json.decode(await request.read(), type=Order)
+        except msgspec.DecodeError as error:
+            raise web.HTTPBadRequest(text=f"that is no order: {error}\n") from error
+        try:
+            done = await self._once_it_leads(order)
+        except Conflict as error:
+            raise web.HTTPConflict(text=f"{error}\n") from error
+        except (Refused, NotFound) as error:
+            raise web.HTTPUnprocessableEntity(text=f"{error}\n") from error
+        except (KubeError, LeadershipLost) as error:
+            raise web.HTTPServiceUnavailable(text=f"{error}; try again\n") from error
+        return _json(done, status=200 if order.preview else 201)
+
+    def _check(self, request: web.Request) -> None:
+        """Raises HTTPForbidden unless the token is there."""
+        key, given = self._key(), request.headers.get(TOKEN_HEADER, "")
+        if not key:
+            raise web.HTTPServiceUnavailable(text="the operator is still starting; try again\n")
+        if not hmac.compare_digest(given.encode(), page_token(key).encode()):
+            raise web.HTTPForbidden(
+                text="this needs the token: open the page by the link that `faultlab status` prints, on a "
+                f"cluster `kubectl -n {self._services.settings.namespace} exec deployment/faultlab-operator "
+                "-- faultlab-operator --page`\n"
+            )
+
+    async def _once_it_leads(self, order: Order) -> Done:
+        """On a busy machine the operator may lose its lock and have it again within a second or two. What it
+        was to write meanwhile was not sent. Raises LeadershipLost after WAITS_S."""
+        deadline_s = time.monotonic() + WAITS_S
+        while True:
+            try:
+                return await self._carry_out(order)
+            except LeadershipLost:
+                if time.monotonic() > deadline_s:
+                    raise
+                await asyncio.sleep(0.2)
+
+    async def _carry_out(self, order: Order) -> Done:
+        if order.deed == HEAL.name:
+            return await self._heal(order)
+        if order.deed == RUN.name:
+            return await self._run(order)
+        if order.deed in (READ.name, WRITE.name):
+            return await self._key_deed(order)
+        if order.deed not in self._gestures:
+            names = ", ".join((RUN.name, *self._gestures, READ.name, WRITE.name, HEAL.name))
+            raise web.HTTPUnprocessableEntity(
+                text=f"there is no deed {order.deed[:50]!r}: write one of {names}\n"
+            )
+        manifest = self._fault(order)
+        if not order.preview:
+            await self._services.kube.create(manifest)
+        return Done(_yaml(manifest), (id_of(key_of(manifest)),))
+
+    def _fault(self, order: Order) -> Manifest:
+        """Raises HTTPUnprocessableEntity where it is not said whom it is aimed at."""
+        kind, gesture = self._gestures[order.deed]
+        key, obj = self._system(order)
+        named = (order.member,) if gesture.on == "member" else (order.source, order.target)
+        members = all_members.views(self._services, key, obj)
+        if not all(name in members for name in named) or len(set(named)) < len(named):
+            wanted = "member" if gesture.on == "member" else "source and target, two"
+            raise web.HTTPUnprocessableEntity(
+                text=f"{order.deed} needs {wanted} of {', '.join(members) or 'members that are there'}\n"
+            )
+        if not 1 <= order.seconds <= MOST_SECONDS:
+            raise web.HTTPUnprocessableEntity(text=f"seconds must be from 1 to {MOST_SECONDS}\n")
+        return {
+            "apiVersion": API_VERSION,
+            "kind": kind,
+            "metadata": {
+                "name": f"page-{gesture.name.lower()}-{secrets.token_hex(3)}",
+                "namespace": key.namespace,
+            },
+            "spec": {
+                "selector": {"system": {"kind": key.kind, "name": key.name}},
+                **gesture.spec(*(name or "" for name in named)),
+                "duration": f"{order.seconds}s",
+            },
+        }
+
+    def _system(self, order: Order) -> tuple[Key, Object]:
+        """Raises HTTPUnprocessableEntity where there is none."""
+        key = Key(*parts) if len(parts := (order.system or "").split("/")) == 3 else None
+        obj = self._services.cache.get(*key) if key is not None and key.kind in SYSTEMS else None
+        if key is None or obj is None:
+            raise web.HTTPUnprocessableEntity(
+                text=f"there is no system {order.system!r}: write the id of one that runs\n"
+            )
+        return key, obj
+
+    async def _key_deed(self, order: Order) -> Done:
+        """Asks a member as a client would; a store that wants a login says so."""
+        system, obj = self._system(order)
+        speaks = speaks_of(obj)
+        if speaks is None:
+            raise web.HTTPUnprocessableEntity(text=f"{system.name} keeps no keys that can be read here\n")
+        doors = {
+            door.name: door for door in SYSTEMS[system.kind].doors(SYSTEMS[system.kind].resource.parse(obj))
+        }
+        door = doors.get(order.member or "")
+        if door is None:
+            raise web.HTTPUnprocessableEntity(
+                text=f"{order.deed} needs member of {', '.join(doors) or 'members that are there'}\n"
+            )
+        if not order.key or (order.deed == WRITE.name and order.value is None):
+            raise web.HTTPUnprocessableEntity(
+                text=f"{order.deed} needs a key{' and a value' if order.deed == WRITE.name else ''}\n"
+            )
+        pod = self._services.cache.get("Pod", system.namespace, door.name) or {}
+        host = (pod.get("status") or {}).get("podIP") or door.host
+        where = Where(system.namespace, system.name, door.name, host, door.client_port)
+        request = Request(order.key, order.value if order.deed == WRITE.name else None)
+        command = typed(speaks, where, request)
+        if order.preview:
+            return Done("", command=command)
+        answer = await answer_of(self._services.http, speaks, where, request)
+        return Done("", command=command, answer=answer)
+
+    async def _heal(self, order: Order) -> Done:
+        """Ends the faults that the order covers early, by their annotation."""
+        standing = [
+            key
+            for kind in FAULTS
+            for obj in self._services.cache.list(kind)
+            if not is_finished(obj)
+            and order.namespace in (None, (key := key_of(obj)).namespace)
+            and (order.faults is None or id_of(key) in order.faults)
+        ]
+        if not order.preview:
+            healing = {"metadata": {"annotations": {HEAL_NOW: "now"}}}
+            for key in standing:
+                await self._services.kube.patch(*key, healing)
+        lines = [
+            f"# kubectl annotate {key.kind.lower()} {key.name} -n {key.namespace} {HEAL_NOW}=now\n"
+            for key in standing
+        ]
+        return Done("".join(lines) or "# no fault is active\n", tuple(map(id_of, standing)))
+
+    async def _run(self, order: Order) -> Done:
+        if order.scenario is None or order.scenario not in await asyncio.to_thread(self._library):
+            raise web.HTTPUnprocessableEntity(
+                text=f"there is no scenario {(order.scenario or '')[:60]!r}: GET v1/lab/deeds lists them\n"
+            )
+        folder = self._services.settings.scenarios_dir
+        assert folder is not None  # or the library would be empty
+        text = await asyncio.to_thread((folder / f"{order.scenario}.yaml").read_text, "utf-8")
+        try:
+            manifest: Manifest = parse_value(text, f"{order.scenario}.yaml")
+        except InputError as error:
+            raise web.HTTPUnprocessableEntity(text=f"{error}\n") from error
+        manifest["metadata"].setdefault("namespace", self._namespace(order.namespace))
+        if order.preview:
+            return Done(text)
+        await self._make_room(key_of(manifest))
+        made = await self._services.kube.create(manifest)
+        return Done(text, (made["metadata"]["uid"],))
+
+    async def _make_room(self, key: Key) -> None:
+        """Removes a finished run of this name, as `faultlab run` does. Raises HTTPConflict for one that is
+        under way."""
+        obj = self._services.cache.get(*key)
+        if obj is None:
+            return
+        if (obj.get("status") or {}).get("phase") != "Done":
+            raise web.HTTPConflict(text=f"{key} is running: wait for it, or delete it\n")
+        await self._services.kube.delete(*key)
+
+    def _about(self) -> dict[str, str]:
+        """The library with each file's first sentence, which is a comment."""
+        folder = self._services.settings.scenarios_dir
+        return {name: _first_sentence(folder / f"{name}.yaml") for name in self._library()} if folder else {}
+
+    def _library(self) -> list[str]:
+        folder = self._services.settings.scenarios_dir
+        return sorted(file.stem for file in folder.glob("*.yaml")) if folder is not None else []
+
+    def _namespace(self, wanted: str | None) -> str:
+        """Of the served namespaces that allow faults: the wanted one, or else the first."""
+        served = self._services.settings.watch_namespaces
+        allowed = [
+            name
+            for each in self._services.cache.list("Namespace", labels={CHAOS: "enabled"})
+            if (name := each["metadata"]["name"]) in served or not served
+        ]
+        if not allowed:
+            raise web.HTTPUnprocessableEntity(
+                text=f"faults are allowed in no namespace: kubectl label namespace NAME {CHAOS}=enabled\n"
+            )
+        if wanted is not None and wanted not in allowed:
+            raise web.HTTPUnprocessableEntity(
+                text=f"faults are not allowed in {wanted[:63]!r}: choose one of {', '.join(allowed)}\n"
+            )
+        return wanted or str(allowed[0])
+
+
+def _first_sentence(file: Path) -> str:
+    lines = takewhile(lambda line: line.startswith("# "), file.read_text("utf-8").splitlines())
+    first, dot, _ = " ".join(line[2:] for line in lines).partition(". ")
+    return first + dot.strip()
+
+
+def _gestures() -> list[tuple[str, Gesture]]:
+    return [(kind, gesture) for kind, fault in FAULTS.items() for gesture in fault.gestures]
+
+
+def _yaml(manifest: Mapping[str, Any]) -> str:
+    return str(yaml.safe_dump(manifest, sort_keys=False))
+
+
+def _json(document: msgspec.Struct, status: int = 200) -> web.Response:
+    return web.Response(status=status, body=msgspec.json.encode(document), content_type="application/json")

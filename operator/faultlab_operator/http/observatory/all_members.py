@@ -1,0 +1,28 @@
+"""All members of a system, also those that tell the operator nothing, as the servers of a lock."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from faultlab.contract.run import MemberView
+from faultlab_operator.core import Key
+from faultlab_operator.services import Services
+from faultlab_operator.systems import SYSTEMS
+
+
+def views(services: Services, key: Key, manifest: Mapping[str, Any]) -> Mapping[str, MemberView]:
+    """By name, in the order in which a person reads of them. Who tells nothing is there if its pod is."""
+    known = services.members.statuses(key)
+    names = SYSTEMS[key.kind].members(manifest)
+    if known.keys() >= set(names):
+        return known
+    return {
+        name: known.get(name) or MemberView(name, _is_ready(services, key.namespace, name))
+        for name in dict.fromkeys([*names, *known])
+    }
+
+
+def _is_ready(services: Services, namespace: str, pod: str) -> bool:
+    status = (services.cache.get("Pod", namespace, pod) or {}).get("status") or {}
+    return any(
+        each["type"] == "Ready" and each["status"] == "True" for each in status.get("conditions") or ()
+    )

@@ -1,0 +1,261 @@
+"""The lab as the operator sees it at this moment, as documents; nothing is asked of anybody for it."""
+
+import logging
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from typing import Any, Final, TypeAlias, TypeVar
+
+from pydantic import ValidationError
+
+from faultlab.contract.load import LoadStatus
+from faultlab.contract.observatory import (
+    CheckResult,
+    Edge,
+    Fault,
+    FaultPhase,
+    Holds,
+    Load,
+    Onset,
+    PhaseSpan,
+    Run,
+    Spread,
+    System,
+)
+from faultlab_operator.core import Key
+from faultlab_operator.core.cache import Object
+from faultlab_operator.core.keys import key_of
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.state import cut_edges, is_finished, is_healing, is_wanted, namespace_of
+from faultlab_operator.http.observatory import all_members
+from faultlab_operator.loads.pod import load_pod_name
+from faultlab_operator.loads.reconciler import page_url
+from faultlab_operator.replay.view_model import (
+    expectation,
+    id_of,
+    makes_of,
+    meanings,
+    parsed_fault,
+    places_of,
+    speaks_of,
+    system_document,
+    unix_ms,
+)
+from faultlab_operator.scenario.collection.external_histories import seen_by
+from faultlab_operator.scenario.collection.history_merge import as_one
+from faultlab_operator.scenario.manifests import systems_of
+from faultlab_operator.scenario.phases import expected_ms
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.services import Services
+from faultlab_operator.systems import SYSTEMS
+
+log = logging.getLogger(__name__)
+
+RECENT_MS: Final = 10 * 60 * 1000
+"""For so long after its end a fault or a run is part of the lab."""
+
+State: TypeAlias = System | Load | Fault | Run | Spread | Holds
+Made = TypeVar("Made")
+
+
+class Looker:
+    """Remembers what it made of objects that have not changed."""
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._made: dict[Hashable, tuple[object, Any]] = {}
+        self._used: set[Hashable] = set()
+        self._broken: set[Key] = set()
+
+    def look(self) -> list[State]:
+        """Everything there is. `atMs` is 0: whoever compares with the last look knows what is new."""
+        self._used.clear()
+        found = [*self._systems(), *self._loads(), *self._faults(), *self._runs()]
+        self._made = {what: made for what, made in self._made.items() if what in self._used}
+        return found
+
+    def load_statuses(self) -> dict[str, LoadStatus]:
+        """By the load's id, what each said last."""
+        cache, hub = self._services.cache, self._services.loads
+        found: dict[str, LoadStatus] = {}
+        for obj in cache.list("LoadTest"):
+            key = key_of(obj)
+            status = hub.status(key.namespace, key.name)
+            if status is not None:
+                found[id_of(key)] = status
+        for key, pods in self._writers():
+            together = as_one(seen_by(hub, key.namespace, pods))
+            if together is not None:
+                found[_clients(key)] = together
+        return found
+
+    def systems(self) -> Iterator[Key]:
+        for kind in SYSTEMS:
+            for obj in self._services.cache.list(kind):
+                yield key_of(obj)
+
+    def _systems(self) -> Iterator[State]:
+        """Those that can be shown: a mistake in the words of one is no reason to show none."""
+        there = list(self.systems())
+        self._broken.intersection_update(there)
+        for key in there:
+            try:
+                yield from self._system(key)
+                self._broken.discard(key)
+            except Exception:
+                if key not in self._broken:
+                    log.exception("%s cannot be shown", key)
+                self._broken.add(key)
+
+    def _system(self, key: Key) -> tuple[State, ...]:
+        obj = self._services.cache.get(*key)
+        assert obj is not None  # nothing was awaited since it was listed
+        views = all_members.views(self._services, key, obj)
+        version = obj["metadata"].get("generation")
+        places = self._remembered(("places", key), version, places_of, obj)
+        # Who serves may stand in its status.
+        latest = obj["metadata"].get("resourceVersion")
+        keys = self._remembered(("keys", key), latest, speaks_of, obj) is not None
+        ready = _condition(obj, "Ready")
+        is_ready, message = ready.get("status") == "True", ready.get("message") or ""
+        return (
+            system_document(key, 0, views, places, ready=is_ready, message=message, keys=keys),
+            *SYSTEMS[key.kind].shows(id_of(key), 0, views),
+        )
+
+    def _writers(self) -> Iterator[tuple[Key, tuple[str, ...]]]:
+        """The systems whose members write histories by themselves, and who does."""
+        for kind, system in SYSTEMS.items():
+            if system.histories is None:
+                continue
+            for obj in self._services.cache.list(kind):
+                key, version = key_of(obj), obj["metadata"].get("generation")
+                yield key, self._remembered(("writers", key), version, system.histories, obj)
+
+    def _loads(self) -> Iterator[Load]:
+        said = self.load_statuses()
+        for obj in self._services.cache.list("LoadTest"):
+            key = key_of(obj)
+            about = obj["spec"]["system"]
+            system = id_of(Key(about["kind"], key.namespace, about["name"]))
+            pod = load_pod_name(key.name)
+            page = page_url(self._services.settings.locust_url, key.namespace, pod)
+            yield _load(id_of(key), system, (pod,), said.get(id_of(key)), page)
+        for key, pods in self._writers():
+            status = said.get(_clients(key))
+            if status is not None:
+                yield _load(_clients(key), id_of(key), pods, status, None)
+
+    def _faults(self) -> Iterator[Fault]:
+        now = self._services.clock.now()
+        recent_ms = now.timestamp() * 1000 - RECENT_MS
+        for kind in FAULTS:
+            for obj in self._services.cache.list(kind):
+                status = obj.get("status") or {}
+                ended_ms = unix_ms(status.get("healVerifiedAt") or status.get("healedAt"))
+                if (obj["spec"].get("dryRun")) or (ended_ms is not None and ended_ms < recent_ms):
+                    continue
+                phase: FaultPhase = "waiting"
+                if status.get("injectedAt"):
+                    phase = (
+                        "standing" if is_wanted(obj, now) else "healing" if is_healing(obj, now) else "over"
+                    )
+                elif is_finished(obj):
+                    phase = "refused"
+                version = obj["metadata"].get("resourceVersion")
+                yield self._remembered(("fault", key_of(obj)), (version, phase), _fault, obj, phase)
+
+    def _runs(self) -> Iterator[Run]:
+        recent_ms = self._services.clock.now().timestamp() * 1000 - RECENT_MS
+        for obj in self._services.cache.list("Scenario"):
+            version = obj["metadata"].get("resourceVersion")
+            run = self._remembered(("run", key_of(obj)), version, _run, obj)
+            if run is not None and (run.ended_ms is None or run.ended_ms > recent_ms):
+                yield run
+
+    def _remembered(self, what: Hashable, version: object, make: Callable[..., Made], *given: Any) -> Made:
+        self._used.add(what)
+        known = self._made.get(what)
+        if known is None or known[0] != version or version is None:
+            known = self._made[what] = version, make(*given)
+        made: Made = known[1]
+        return made
+
+
+def _clients(system: Key) -> str:
+    """The id of a system's own clients as a load."""
+    return id_of(Key("Clients", system.namespace, system.name))
+
+
+def _condition(obj: Object, kind: str) -> Mapping[str, Any]:
+    conditions = (obj.get("status") or {}).get("conditions") or ()
+    return next((each for each in conditions if each["type"] == kind), {})
+
+
+def _load(id_: str, system: str, pods: tuple[str, ...], status: LoadStatus | None, page: str | None) -> Load:
+    if status is None:
+        return Load(0, id_, system, pods)
+    return Load(0, id_, system, pods, status.phase, status.users, status.offered_per_second, page)
+
+
+def _fault(obj: Object, phase: FaultPhase) -> Fault:
+    status, key = obj.get("status") or {}, key_of(obj)
+    parsed = parsed_fault(obj)
+    about = (obj["spec"].get("selector") or {}).get("system")
+    touched = () if parsed is None or not status else sorted(FAULTS[key.kind].touches(parsed))
+    selected = _condition(obj, "Selected")
+    owners = [each for each in obj["metadata"].get("ownerReferences") or () if each.get("kind") == "Scenario"]
+    onsets = tuple(Onset(each["name"], unix_ms(each["beganAt"]) or 0) for each in status.get("onsets") or ())
+    waits = obj["spec"].get("when") == "beforeWrite"
+    # Such a fault begins when it reaches its first member; an earlier time would be drawn as a second band.
+    armed = waits and phase == "standing" and not onsets
+    began_at = status.get("beganAt") or status.get("injectedAt")
+    return Fault(
+        at_ms=0,
+        id=id_of(key),
+        kind=key.kind,
+        phase=phase,
+        does=selected.get("message") or "" if selected.get("status") == "True" else "",
+        system=id_of(Key(about["kind"], namespace_of(obj), about["name"])) if about else None,
+        members=tuple(status.get("cutOff") or touched),
+        makes=None if parsed is None else makes_of(parsed),
+        edges=tuple(Edge(each.source, each.target, "cut") for each in cut_edges(obj)),
+        began_ms=unix_ms(None if armed else status.get("injectedAt") and began_at),
+        observed_ms=unix_ms(status.get("observedAt")),
+        ends_ms=unix_ms(status.get("healsAt")),
+        ended_ms=unix_ms(status.get("healedAt")),
+        verified_ms=unix_ms(status.get("healVerifiedAt")),
+        run=owners[0]["uid"] if owners else None,
+        message=status.get("message") or "",
+        onsets=onsets if waits else None,
+    )
+
+
+def _run(obj: Object) -> Run | None:
+    """None for one that its model refuses; the reconciler says so in the log."""
+    try:
+        scenario = Scenario.parse(obj)
+    except ValidationError:
+        return None
+    status, metadata = scenario.status, scenario.metadata
+    expect = [each.wire() for each in scenario.spec.expect]
+    return Run(
+        at_ms=0,
+        id=metadata.uid,
+        namespace=metadata.namespace,
+        name=metadata.name,
+        title=scenario.spec.title,
+        phase=status.phase or "Pending",
+        phases=tuple(
+            PhaseSpan(each.name, unix_ms(each.started_at) or 0, unix_ms(each.ended_at))
+            for each in status.phases
+        ),
+        began_ms=unix_ms(status.started_at),
+        ended_ms=unix_ms(status.ended_at),
+        expected_ms=expected_ms(scenario.spec),
+        expects=tuple(map(expectation, expect)),
+        meanings=meanings(expect, (each.name for each in status.checks)),
+        verdict=status.verdict,
+        reasons=tuple(status.reasons),
+        checks=tuple(CheckResult(each.name, each.result, each.message) for each in status.checks),
+        systems=tuple(id_of(key) for key in systems_of(scenario)),
+        files=dict.fromkeys(status.artifacts, 0),
+    )

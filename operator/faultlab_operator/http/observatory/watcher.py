@@ -1,0 +1,205 @@
+"""Keeps the journal: looks at the lab at every tick, and at once when a member or an object has changed."""
+
+import asyncio
+import contextlib
+import functools
+import logging
+from collections import Counter
+from collections.abc import Callable, Iterator
+from typing import Final
+
+import msgspec
+
+from faultlab.contract.member import MemberEvent, MemberStatus
+from faultlab.contract.observatory import TICK_MS, Gone, LogEnds, Mark, Tick
+from faultlab_operator.core import Key
+from faultlab_operator.core.cache import Object
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.http.observatory.clashes import clash_of
+from faultlab_operator.http.observatory.journal import KEPT_MS, Journal
+from faultlab_operator.http.observatory.lab_snapshot import Looker, State
+from faultlab_operator.replay.throughput import Pace, tick_before
+from faultlab_operator.replay.view_model import id_of, unix_ms
+from faultlab_operator.services import Services
+from faultlab_operator.systems import SYSTEMS
+
+log = logging.getLogger(__name__)
+
+TOGETHER_S: Final = 0.02
+"""After the first piece of news others are waited for: an election is many."""
+PATIENCE_MS: Final = 1500
+"""For so long a tick waits for loads to say what they did in it; then it goes without."""
+_AT_WORK: Final = ("running", "finishing")
+_NO_LOG: Final = LogEnds()
+_WATCHED: Final = frozenset((*SYSTEMS, *FAULTS, "LoadTest", "Scenario"))
+
+
+class Watching:
+    """One for the process; `run` until cancelled."""
+
+    def __init__(self, services: Services, journal: Journal) -> None:
+        self._services = services
+        self._journal = journal
+        self._looker = Looker(services)
+        self._shown: dict[tuple[type, str], State] = {}
+        self._paces: dict[str, Pace] = {}
+        self._logs: dict[tuple[str, str], LogEnds] = {}
+        self._ticked_ms = tick_before(self._now_ms())
+        self._looked_at_logs_ms = 0
+        self._listening: dict[Key, Callable[[], None]] = {}
+        self.alarms: Counter[str] = Counter()
+        """By the system's id, how often its members told of a promise that was broken."""
+        self._viewers = 0
+        self._hurry = contextlib.ExitStack()
+        self._hurried: frozenset[Key] = frozenset()
+        self._news = asyncio.Event()
+        self._failed = False
+        services.members.listen(lambda _: self._news.set())
+        services.cache.listen(self._notice)
+
+    async def run(self) -> None:
+        try:
+            while True:
+                self._news.clear()
+                self._try_to_look()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout((TICK_MS - self._now_ms() % TICK_MS) / 1000):
+                        await self._news.wait()
+                        await asyncio.sleep(TOGETHER_S)
+        finally:
+            self._hurry.close()
+            for unsubscribe in self._listening.values():
+                unsubscribe()
+
+    @contextlib.contextmanager
+    def watched(self) -> Iterator[None]:
+        """While somebody watches, members and loads are asked more often."""
+        self._viewers += 1
+        self._news.set()
+        try:
+            yield
+        finally:
+            self._viewers -= 1
+
+    def look(self) -> None:
+        """Writes down what is new."""
+        now_ms = self._now_ms()
+        found = {(type(each), each.id): each for each in self._looker.look()}
+        for what, state in found.items():
+            if self._shown.get(what) != state:
+                self._journal.add(msgspec.structs.replace(state, at_ms=now_ms), now_ms)
+        for gone in sorted({id_ for _, id_ in self._shown} - {id_ for _, id_ in found}):
+            self._journal.add(Gone(now_ms, gone), now_ms)
+        self._shown = found
+        systems = frozenset(self._looker.systems())
+        self._listen(systems)
+        self._tick(now_ms)
+        self._hurry_on(systems if self._viewers else frozenset())
+
+    def _try_to_look(self) -> None:
+        """A mistake in one look, or in one system's words, must not end the watching."""
+        try:
+            self.look()
+            self._failed = False
+        except Exception:
+            if not self._failed:
+                log.exception("the lab could not be looked at")
+            self._failed = True
+
+    def _notice(self, key: Key, _before: Object | None, _now: Object | None) -> None:
+        if key.kind in _WATCHED:
+            self._news.set()
+
+    def _listen(self, systems: frozenset[Key]) -> None:
+        for key in systems - self._listening.keys():
+            hear = functools.partial(self._hear, id_of(key))
+            self._listening[key] = self._services.members.subscribe(key, hear)
+        for key in self._listening.keys() - systems:
+            self._listening.pop(key)()
+            self.alarms.pop(id_of(key), None)
+
+    def _hear(self, system: str, event: MemberEvent) -> None:
+        now_ms, at_ms = self._now_ms(), unix_ms(event.wall_time) or 0
+        if event.weight == "checkpoint" or at_ms < now_ms - KEPT_MS:
+            return
+        self.alarms[system] += event.weight == "alarm"
+        mark = Mark(
+            at_ms,
+            event.type,
+            event.message,
+            event.weight,
+            system,
+            event.member,
+            event.term,
+            event.leader,
+            clash_of(event.type, event.detail),
+        )
+        self._journal.add(mark, now_ms)
+
+    def _tick(self, now_ms: int) -> None:
+        """Ticks that are over, in order, once all loads have said what they did in them."""
+        statuses = self._looker.load_statuses()
+        for load in self._paces.keys() - statuses.keys():
+            del self._paces[load]
+        for load, status in statuses.items():
+            self._paces.setdefault(load, Pace()).hear(status, now_ms)
+        running = {load: self._paces[load] for load, each in statuses.items() if each.phase in _AT_WORK}
+        over_ms = tick_before(now_ms)
+        self._ticked_ms = max(self._ticked_ms, over_ms - 2 * PATIENCE_MS)
+        while self._ticked_ms < over_ms:
+            end_ms = self._ticked_ms + TICK_MS
+            if end_ms > now_ms - PATIENCE_MS and not all(pace.knows(end_ms) for pace in running.values()):
+                break
+            self._ticked_ms = end_ms
+            loads = {load: pace.slice(end_ms) for load, pace in running.items()}
+            if loads:
+                self._journal.add(Tick(end_ms, loads=loads), now_ms)
+        if over_ms > self._looked_at_logs_ms:
+            self._looked_at_logs_ms = over_ms
+            logs = self._moved()
+            if logs:
+                self._journal.add(Tick(over_ms, logs=logs), now_ms)
+
+    def _moved(self) -> dict[str, dict[str, LogEnds]]:
+        """Of each system, the members whose logs are not as they were at the last tick."""
+        moved: dict[str, dict[str, LogEnds]] = {}
+        now: dict[tuple[str, str], LogEnds] = {}
+        for key in self._looker.systems():
+            for name, view in self._services.members.statuses(key).items():
+                ends = log_ends(view.status)
+                if ends != _NO_LOG:
+                    now[id_of(key), name] = ends
+                    if self._logs.get((id_of(key), name)) != ends:
+                        moved.setdefault(id_of(key), {})[name] = ends
+        self._logs = now
+        return moved
+
+    def _hurry_on(self, systems: frozenset[Key]) -> None:
+        """Has these systems and their loads asked often, and no others."""
+        loads = [Key(*id_.split("/")) for id_ in self._paces] if systems else []
+        wanted = systems | {key for key in loads if key.kind == "LoadTest"}
+        if wanted == self._hurried:
+            return
+        self._hurried = wanted
+        with self._hurry:
+            self._hurry = contextlib.ExitStack()
+            for key in wanted:
+                hub = self._services
+                self._hurry.enter_context(
+                    hub.loads.hurried(key.namespace, key.name)
+                    if key.kind == "LoadTest"
+                    else hub.members.hurried(key)
+                )
+
+    def _now_ms(self) -> int:
+        return int(self._services.clock.now().timestamp() * 1000)
+
+
+def log_ends(status: MemberStatus | None) -> LogEnds:
+    """As far as the system's own document has them, under the names that the field has for them."""
+    return LogEnds(
+        last=getattr(status, "last_index", None),
+        committed=getattr(status, "commit_index", None),
+        applied=getattr(status, "applied_index", None),
+        snapshot=getattr(status, "snapshot_index", None) or None,
+    )

@@ -1,0 +1,1 @@
+"""Computes the verdict from a run's files. Pure, apart from reading them."""

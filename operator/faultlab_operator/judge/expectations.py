@@ -1,0 +1,304 @@
+"""Each thing that a scenario may expect, held against what the run measured.
+
+An expectation that cannot be decided is `unknown`, which makes a run Inconclusive: a Pass is only given
+for what was proven.
+"""
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+import msgspec
+
+from faultlab.contract.run import CheckRecord, RunEvent
+from faultlab_operator.judge.availability import Measure
+from faultlab_operator.judge.durability import Answers
+from faultlab_operator.judge.formatting import in_term
+from faultlab_operator.judge.invariants import PROMISES, Promise, Stated
+from faultlab_operator.judge.linearizability import HistoryChecks
+from faultlab_operator.judge.measures import MEASURES
+from faultlab_operator.judge.prevention import prevented, was_never_tested
+from faultlab_operator.resources.duration import Duration
+from faultlab_operator.runs.errors import SpecError
+from faultlab_operator.runs.times import wall_ns
+from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.contract import MembersMeasure
+
+ALWAYS_CHECKED = "invariants"
+"""May be written in `expect`, and says nothing new: each promise of a system has a record in any case."""
+
+
+@dataclass(frozen=True)
+class Findings:
+    """What the expectations are held against."""
+
+    history: HistoryChecks
+    answers: Answers
+    promises: Mapping[str, Promise]
+    """What the run's systems promise at all times."""
+    measures: Mapping[str, Measure]
+    """By name, see `MEASURES`."""
+    numbers: Mapping[str, Sequence[Stated]]
+    """What the run's systems have measured themselves, by name."""
+    injected_ns: int | None
+    """When the first fault took effect, in wall-clock nanoseconds; None when none was injected."""
+    leader_before: str | None
+    elections: tuple[RunEvent, ...]
+    """`LeaderElected` of the system under load, in order."""
+
+
+class Check(NamedTuple):
+    """Something that a scenario may expect of any system."""
+
+    meaning: str
+    """In words for people, as a question or a promise."""
+    run: Callable[[Mapping[str, Any], Findings], CheckRecord]
+    """Given the entry of `spec.expect`."""
+    safety: bool = False
+    """Its failure is proof of a broken promise, also in a run that does not count otherwise."""
+    anomaly: str | None = None
+    """The name by which its failure can be expected."""
+
+
+def check_expectations(expect: Sequence[Mapping[str, Any]], findings: Findings) -> list[CheckRecord]:
+    """One record for each entry of `spec.expect` in its order, then each promise that is not among them.
+
+    Raises SpecError for an expectation that is not known, or that is about no system of this run.
+    """
+    promises = findings.promises
+    breakable = _breakable(promises)
+    parts = {whose.part for promise in promises.values() for whose in promise.found if whose.part}
+    wrong = _unknown(expect, promises, findings.numbers, sorted(parts))
+    if wrong:
+        raise SpecError(wrong[0])
+    preventable = {breakable.get(str(entry.get("anomaly"))) for entry in expect if entry.get("preventedBy")}
+    records: list[CheckRecord] = []
+    asked: dict[str, set[str | None]] = {}
+    """The parts of which something else is said, by promise; None: all."""
+    for entry in expect:
+        anomaly, name = str(entry.get("anomaly")), str(entry.get("check"))
+        if anomaly in ANOMALIES:
+            records.append(_opposite(entry, CHECKS[ANOMALIES[anomaly]].run(entry, findings)))
+        elif (promise := promises.get(breakable.get(anomaly, name))) is not None:
+            part = entry.get("of")
+            asked.setdefault(promise.name, set()).add(part)
+            found = promise.of_all() if part is None else promise.of(part)
+            assert found is not None, "somebody promised it"
+            if anomaly in breakable:
+                found = _opposite(entry, found)
+            elif promise.name in preventable and was_never_tested(found):
+                # What prevents the anomaly in one part leaves the others nothing to defend against.
+                found = msgspec.structs.replace(found, result="pass")
+            records.append(found)
+        elif name in CHECKS:
+            records.append(CHECKS[name].run(entry, findings))
+        elif name in findings.numbers:
+            records.append(_number_at_most(entry, findings.numbers[name]))
+    for name, promise in promises.items():
+        but = asked.get(name, set())
+        left = None if None in but else promise.unasked(but)
+        records += [] if left is None else [left]
+    return records
+
+
+def objections(
+    expect: Sequence[Mapping[str, Any]],
+    kinds: Iterable[str],
+    parts: Sequence[str] = (),
+    *,
+    has_load: bool = True,
+) -> list[str]:
+    """What a scenario with systems of these kinds, which have these parts, cannot be held to, a sentence for
+    each."""
+    systems = [SYSTEMS[kind] for kind in kinds if kind in SYSTEMS]
+    promises = [name for system in systems for name in system.checks]
+    numbers = [name for system in systems for name in system.measures]
+    of_load = (*CHECKS, *(name for name, each in NUMBERS.items() if each.of_load))
+    without_load = [
+        f"expect[{index}]: {entry.get('check') or entry.get('anomaly')} is judged from a load's history, and "
+        f"this scenario has none: write one of {', '.join(sorted(promises))}"
+        for index, entry in enumerate(expect)
+        if not has_load and (entry.get("check") in of_load or entry.get("anomaly") in ANOMALIES)
+    ]
+    return without_load or _unknown(expect, promises, numbers, parts)
+
+
+def _unknown(
+    expect: Sequence[Mapping[str, Any]],
+    promises: Collection[str],
+    numbers: Collection[str],
+    parts: Sequence[str],
+) -> list[str]:
+    checks = (*CHECKS, *promises, *numbers, ALWAYS_CHECKED)
+    anomalies = (*ANOMALIES, *_breakable(promises))
+    said = []
+    for index, entry in enumerate(expect):
+        name, anomaly, part = entry.get("check"), entry.get("anomaly"), entry.get("of")
+        if name not in checks and anomaly not in anomalies:
+            said.append(
+                f"expect[{index}] is {dict(entry)!r}: write check: one of {', '.join(sorted(checks))}; or "
+                f"anomaly: one of {', '.join(sorted(anomalies))}"
+            )
+        elif part is not None and (name in CHECKS or name in numbers or anomaly in ANOMALIES):
+            said.append(f"expect[{index}]: {name or anomaly} is about the whole run: leave `of` out")
+        elif part is not None and part not in parts:
+            there = f"write one of {', '.join(parts)}" if parts else "leave `of` out"
+            said.append(f"expect[{index}]: no system of this scenario has a part {part}: {there}")
+    return said
+
+
+def _breakable(promises: Iterable[str]) -> dict[str, str]:
+    """By the anomaly that each is when it is broken."""
+    return {anomaly: name for name in promises if (anomaly := PROMISES[name].anomaly) is not None}
+
+
+def names_of_checks() -> tuple[str, ...]:
+    """What `check` may be in an entry of `spec.expect`, whatever the systems."""
+    return (*CHECKS, *PROMISES, *NUMBERS, ALWAYS_CHECKED)
+
+
+def names_of_anomalies() -> tuple[str, ...]:
+    """What `anomaly` may be there."""
+    return (*ANOMALIES, *_breakable(PROMISES))
+
+
+def is_proof(name: str) -> bool:
+    """Whether a record of this name that says `fail` proves a broken promise."""
+    return _whole(name) in PROMISES or (name in CHECKS and CHECKS[name].safety)
+
+
+def _whole(name: str) -> str:
+    """Of a record about one part: what was promised."""
+    return name.partition(" of ")[0]
+
+
+def meaning_of(name: str) -> str:
+    """What a record of this name was looked at for, in words for people."""
+    check = PROMISES.get(_whole(name)) or CHECKS.get(name) or NUMBERS.get(name)
+    return check.meaning if check is not None else "An anomaly that this scenario expects to find."
+
+
+def _opposite(entry: Mapping[str, Any], found: CheckRecord) -> CheckRecord:
+    """The system is expected to break: a run in which it does not is no Pass, unless that was prevented."""
+    name = f"anomaly {entry['anomaly']}" + (f" of {entry['of']}" if entry.get("of") else "")
+    if entry.get("preventedBy") and (found.result == "pass" or was_never_tested(found)):
+        return prevented(name, found, entry["preventedBy"])
+    if found.result == "fail":
+        said = f"the expected anomaly occurred: {found.message}"
+        return msgspec.structs.replace(found, name=name, result="pass", message=said)
+    if found.result == "pass":
+        said = f"the anomaly was expected and did not occur: {found.message}"
+        return msgspec.structs.replace(found, name=name, result="fail", message=said)
+    return msgspec.structs.replace(found, name=name)
+
+
+def _linearizable(entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
+    """As an anomaly it is looked for whatever the system promises."""
+    return findings.history.linearizable if "anomaly" in entry else _promised(entry, findings)
+
+
+def _promised(entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
+    return msgspec.structs.replace(findings.history.promised, name=str(entry["check"]))
+
+
+def _writes_kept(_entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
+    return findings.answers.writes_kept()
+
+
+def _reads_fresh(_entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
+    return findings.answers.reads_fresh()
+
+
+def _leader_changed(_entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
+    before = findings.leader_before
+    if findings.injected_ns is None or before is None:
+        return CheckRecord("leaderChanged", "unknown", 0, 0.0, "no leader is known from before the fault")
+    later = _elections_since(findings.injected_ns, findings)
+    others = [event for event in later if event.subject != before]
+    if others:
+        message = f"{others[0].subject} took over from {before}{in_term(others[0].term)}"
+        return CheckRecord("leaderChanged", "pass", len(later), 0.0, message)
+    message = f"no member but {before} was elected after the fault began"
+    return CheckRecord("leaderChanged", "fail", len(later), 0.0, message)
+
+
+def _leader_unchanged(_entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
+    before = findings.leader_before
+    if findings.injected_ns is None or before is None:
+        return CheckRecord("leaderUnchanged", "unknown", 0, 0.0, "no leader is known from before the fault")
+    later = _elections_since(findings.injected_ns, findings)
+    if not later:
+        message = f"{before} led all the time"
+        return CheckRecord("leaderUnchanged", "pass", 0, 0.0, message)
+    message = f"{later[0].subject} was elected{in_term(later[0].term)} after the fault began"
+    return CheckRecord("leaderUnchanged", "fail", len(later), 0.0, message)
+
+
+def _elections_since(moment_ns: int, findings: Findings) -> list[RunEvent]:
+    return [event for event in findings.elections if wall_ns(event.wall_time) >= moment_ns]
+
+
+def _at_most(entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
+    name = str(entry["check"])
+    measure = findings.measures[name]
+    try:
+        limit = Duration(str(entry.get("atMost", "")))
+    except ValueError as error:
+        raise SpecError(f"expect {name} needs atMost: {error}") from error
+    if measure.longer_than_ms is not None and measure.longer_than_ms > limit.ms:
+        return CheckRecord(name, "fail", 0, 0.0, f"{measure.reason}; at most {limit} expected")
+    if measure.at_most_ms is not None and measure.at_most_ms <= limit.ms:
+        compared = f"shorter than the {limit} expected, though no number can be stated: {measure.reason}"
+        return CheckRecord(name, "pass", 0, 0.0, compared)
+    if measure.ms is None:
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {measure.reason}")
+    compared = f"{measure.ms:.0f} ms, {measure.reason}; at most {limit} expected"
+    return CheckRecord(name, "pass" if measure.ms <= limit.ms else "fail", 0, 0.0, compared)
+
+
+def _number_at_most(entry: Mapping[str, Any], stated: Sequence[Stated]) -> CheckRecord:
+    """Of several systems the greatest number counts. Where one has none, only a greater one than allowed
+    decides."""
+    name, limit = str(entry["check"]), str(entry.get("atMost", ""))
+    try:
+        at_most = float(limit)
+    except ValueError as error:
+        raise SpecError(f'expect {name} needs a number: write for example atMost: "1.25"') from error
+    greatest, said = max((each.number or 0.0, each.said) for each in stated)
+    missing = [each.said for each in stated if each.number is None]
+    if missing and greatest <= at_most:
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {missing[0]}")
+    compared = f"{greatest:.2f}: {said}; at most {limit} expected"
+    return CheckRecord(name, "pass" if greatest <= at_most else "fail", 0, 0.0, compared)
+
+
+CHECKS: Mapping[str, Check] = {
+    "linearizable": Check(
+        "Is there one order of all operations that explains every answer and respects real time?",
+        _linearizable,
+        safety=True,
+        anomaly="nonLinearizable",
+    ),
+    "promisedReads": Check("Did the system keep what its setting of reads promises?", _promised, safety=True),
+    "acknowledgedWritesKept": Check(
+        "Is everything still there that was acknowledged?",
+        _writes_kept,
+        safety=True,
+        anomaly="acknowledgedWritesLost",
+    ),
+    "freshReads": Check(
+        "Did every read show what was acknowledged before it?",
+        _reads_fresh,
+        safety=True,
+        anomaly="staleRead",
+    ),
+    "leaderChanged": Check("Did another member take over?", _leader_changed),
+    "leaderUnchanged": Check("Did the leader stay the same?", _leader_unchanged),
+    **{name: Check(measure.meaning, _at_most) for name, measure in MEASURES.items()},
+}
+NUMBERS: Mapping[str, MembersMeasure] = {
+    name: measure for system in SYSTEMS.values() for name, measure in system.measures.items()
+}
+"""What the systems that there are measure themselves, by name."""
+ANOMALIES: Mapping[str, str] = {check.anomaly: name for name, check in CHECKS.items() if check.anomaly}
+"""The check that finds each."""

@@ -1,0 +1,122 @@
+"""The clients' history against what the system promises: the checker's answers as check records."""
+
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Any
+
+from faultlab.checker import CheckResult, check
+from faultlab.contract.run import CheckRecord
+from faultlab.history.events import Event, HistoryError
+from faultlab.history.operations import Operation
+from faultlab_operator.runs.times import NS_PER_S
+
+MODEL = "mixed"
+"""What the load offers: each key a register with compare-and-set, a list or a counter."""
+STALE_MODEL = "stale-reads"
+"""What `reads: stale` promises, as the checker has it."""
+
+STALE_NOTE = (
+    "judged by what {} promises, not as linearizable (writes have one order; every read "
+    "returned a value that somebody had begun to write): "
+)
+
+MAX_EVIDENCE = 200
+"""Operations of a guilty window that are written down; minimal windows are far smaller."""
+
+Checker = Callable[[Sequence[Event], str, float], CheckResult]
+"""Events, model, time limit in seconds. Out of time or memory is `unknown`."""
+
+
+def faultlab_checker(events: Sequence[Event], model: str, time_limit_s: float) -> CheckResult:
+    """The project's own checker."""
+    return check(events, model, time_limit_s=time_limit_s)
+
+
+@dataclass
+class HistoryChecks:
+    """Each check is made once, when first asked for.
+
+    `deadline` is of `time.monotonic()`; out of time or memory is `unknown`, never a guess.
+    """
+
+    events: Sequence[Event]
+    weak_reads: str
+    """The setting by which reads may be stale, as it is written; empty where they must not."""
+    checker: Checker
+    deadline: float
+    gap_ns: int | None = None
+    """From this time on operations may be missing, so only a violation before it is proof."""
+
+    @cached_property
+    def linearizable(self) -> CheckRecord:
+        """Every operation, key by key, against a register with compare-and-set, a list or a counter."""
+        return self._ask("linearizable", MODEL, "")
+
+    @cached_property
+    def promised(self) -> CheckRecord:
+        """`linearizable`, or with weak reads that the writes are, and that no read was made up."""
+        if not self.weak_reads:
+            return self.linearizable
+        return self._ask("promisedReads", STALE_MODEL, STALE_NOTE.format(self.weak_reads))
+
+    def ask_of(self, events: Sequence[Event], model: str) -> CheckRecord:
+        """Whether a part of the history is as another model has it."""
+        return replace(self, events=events)._ask(model, model, "")
+
+    def _ask(self, name: str, model: str, note: str) -> CheckRecord:
+        if self.gap_ns is None:
+            return self._check(name, model, note)
+        complete = [event for event in self.events if event.time < self.gap_ns]
+        found = replace(self, events=complete)._check(name, model, note)
+        if found.result == "fail":
+            return found
+        message = (
+            f"no violation was found up to {self.gap_ns / NS_PER_S:.1f} s; after that a load worker's "
+            "operations may be missing from the history, so the rest proves nothing"
+        )
+        return CheckRecord(name, "unknown", found.operations, found.time_ms, message)
+
+    def _check(self, name: str, model: str, note: str) -> CheckRecord:
+        if not self.events:
+            return CheckRecord(name, "unknown", 0, 0.0, f"{note}there is no history")
+        started = time.perf_counter()
+        try:
+            found = self.checker(self.events, model, max(0.1, self.deadline - time.monotonic()))
+        except HistoryError as error:
+            message = f"{note}the history is not well formed: {error}"
+            return CheckRecord(name, "unknown", 0, (time.perf_counter() - started) * 1000, message)
+        elapsed_ms = (time.perf_counter() - started) * 1000
+        message = note + found.message
+        if found.result != "invalid":
+            result = "pass" if found.result == "valid" else "unknown"
+            return CheckRecord(name, result, found.operations, elapsed_ms, message)  # type: ignore[arg-type]
+        return CheckRecord(name, "fail", found.operations, elapsed_ms, message, _window(found))
+
+
+def _window(found: CheckResult) -> dict[str, Any]:
+    return {
+        "key": found.key,
+        "window": [in_full(operation) for operation in found.window[:MAX_EVIDENCE]],
+        "fromStart": found.window_from_start,
+        "longestOrder": list(found.order),
+    }
+
+
+def in_full(operation: Operation) -> dict[str, Any]:
+    """An operation as evidence shows it."""
+    return {
+        "index": operation.index,
+        "process": operation.process,
+        "f": operation.f,
+        "key": operation.key,
+        "value": operation.value,
+        "result": operation.result,
+        "outcome": operation.outcome,
+        "startNs": operation.start,
+        "endNs": operation.end,
+        "member": operation.last_member,
+        "term": operation.term,
+        "error": operation.error,
+    }

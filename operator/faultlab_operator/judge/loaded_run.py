@@ -1,0 +1,81 @@
+"""A run as its directory has it, read whole: for the judge, the report, and whoever compares runs."""
+
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+
+from faultlab.contract.run import RunEvent
+from faultlab.history.events import Event, HistoryError, read_events
+from faultlab.history.operations import Operation, pair_events
+from faultlab_operator.judge.leadership import reigns
+from faultlab_operator.judge.lost_writes import Kept, what_was_kept
+from faultlab_operator.runs.errors import RecordError
+from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, read_record, read_run_events
+from faultlab_operator.runs.times import NS_PER_S, wall_ns
+
+LAG_NS = 2 * NS_PER_S
+"""How far a member may be behind that answers reads by itself, once all is healed and has settled."""
+
+
+@dataclass(frozen=True)
+class RecordedRun:
+    """What the directory holds."""
+
+    record: RunRecord
+    history: list[Event]
+    operations: list[Operation]
+    """In the order of their invocation; those before the first event that is not well formed."""
+    events: list[RunEvent]
+
+    @cached_property
+    def rivals(self) -> tuple[str, ...]:
+        """Who leads in the end where several do, without terms that tell whose reads count; mostly nobody."""
+        if not self.operations:
+            return ()
+        end_ns = self.operations[-1].start
+        members = self.record.members.get(self.record.under_load, ())
+        leading = [reign for reign in reigns(self.events, members) if reign.holds(end_ns)]
+        without_terms = {reign.leader for reign in leading if reign.term is None}
+        return tuple(sorted(without_terms)) if len(without_terms) > 1 else ()
+
+    @cached_property
+    def kept(self) -> Kept:
+        """What became of the acknowledged writes. Of nothing can it be said as long as there are rivals, or
+        where nobody reads again in the end, as a load does."""
+        if self.rivals or not self.record.has_load:
+            return Kept(0, [], 0, 0)
+        return what_was_kept(self.operations, LAG_NS if self.record.weak_reads else 0)
+
+    @cached_property
+    def gone(self) -> frozenset[int]:
+        """The indexes of the acknowledged writes that are gone."""
+        return frozenset(write.index for write in self.kept.gone)
+
+
+def load_run(directory: Path) -> RecordedRun:
+    """Raises RecordError where the directory is not a run's."""
+    record = read_record(directory)
+    path = directory / HISTORY_FILE
+    try:
+        history = list(read_events(path)) if path.exists() else []
+    except HistoryError as error:
+        raise RecordError(str(error)) from error
+    return RecordedRun(record, history, paired(history), _until_done(read_run_events(directory)))
+
+
+def _until_done(events: list[RunEvent]) -> list[RunEvent]:
+    """Without what members say while they are taken down: they hand over, one to the next."""
+    ends = [each for each in events if each.type == "PhaseChanged" and each.subject == "Done"]
+    if not ends:
+        return events
+    done_ns = wall_ns(ends[0].wall_time)
+    return [each for each in events if wall_ns(each.wall_time) <= done_ns]
+
+
+def paired(history: list[Event]) -> list[Operation]:
+    """The clients' operations as far as the history is well formed, which is enough to draw them."""
+    try:
+        operations = pair_events(history)
+    except HistoryError as error:
+        operations = pair_events(history[: (error.event or 1) - 1])
+    return sorted(operations, key=lambda operation: operation.start)

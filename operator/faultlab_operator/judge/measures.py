@@ -1,0 +1,89 @@
+"""The numbers that a run gives in milliseconds, by name: each a line in MEASURES.
+
+A scenario bounds one with `{check: NAME, atMost: 1500ms}`.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from faultlab.history.operations import Operation
+from faultlab_operator.judge import availability
+from faultlab_operator.judge.availability import Measure, Window
+from faultlab_operator.judge.reachability import hearing_under
+from faultlab_operator.judge.validity import FaultWindow
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.runs.times import NS_PER_MS
+
+
+@dataclass(frozen=True)
+class Measured:
+    """What a measure is taken from."""
+
+    record: RunRecord
+    operations: Sequence[Operation]
+    """Without acknowledged writes that are gone: they helped nobody."""
+    leaders: bool
+    """Whether anybody was elected."""
+    own_failover: tuple[float | None, str] | None = None
+    """See `Account.failover`: the terms of different leaders cannot be compared."""
+
+
+class Definition(NamedTuple):
+    """Something that can be measured of a fault; over a run's faults the longest counts."""
+
+    meaning: str
+    """In words for people, as the question that a bound answers."""
+    take: Callable[[Measured, FaultWindow], Measure]
+
+
+def take_all(run: Measured, windows: Sequence[FaultWindow], steady: Window) -> dict[str, Measure]:
+    """Each measure by its name, or why there is none. `steady` is the stretch before the first fault."""
+    if not run.record.has_load:
+        return dict.fromkeys(MEASURES, Measure(None, "this run had no load whose writes could be measured"))
+    if not windows:
+        return dict.fromkeys(MEASURES, Measure(None, "no fault was injected and healed while the load ran"))
+    sparse = availability.offered_enough(run.operations, steady)
+    taken = {
+        name: _longest([definition.take(run, fault) for fault in windows])
+        for name, definition in MEASURES.items()
+    }
+    if sparse is None:
+        return taken
+    return {name: Measure(None, sparse, at_most_ms=each.ms) for name, each in taken.items()}
+
+
+def _failover(run: Measured, fault: FaultWindow) -> Measure:
+    """Where nobody could be elected while the fault stood, nobody took over: that outage is no failover."""
+    if run.own_failover is not None:
+        return Measure(*run.own_failover)
+    cut = next(record for record in run.record.faults if record.name == fault.name)
+    if not run.leaders:
+        return Measure(None, "nobody was elected leader in this run")
+    hearing = hearing_under(cut, run.record)
+    system = hearing.members
+    if system and hearing.by_majority and not any(hearing.can_lead(member) for member in system):
+        who = "no member could talk to" if hearing.groups() is None else "no group had"
+        lasted_ms = (fault.window.end_ns - fault.window.start_ns) / NS_PER_MS
+        needed = f"{hearing.quorum} of {len(hearing.voters)} members"
+        reason = f"nobody could take over for {lasted_ms:.0f} ms: {who} {needed}"
+        return Measure(None, reason, longer_than_ms=lasted_ms)
+    return availability.failover(run.operations, fault.window.start_ns)
+
+
+def _unavailability(run: Measured, fault: FaultWindow) -> Measure:
+    return availability.unavailability(run.operations, fault.window)
+
+
+def _longest(measures: Sequence[Measure]) -> Measure:
+    never = [each for each in measures if each.longer_than_ms is not None]
+    if never:
+        return max(never, key=lambda each: each.longer_than_ms or 0)
+    stated = [(each.ms, each) for each in measures if each.ms is not None]
+    return max(stated, key=lambda pair: pair[0])[1] if stated else measures[0]
+
+
+MEASURES: Final[Mapping[str, Definition]] = {
+    "failover": Definition("Was the takeover fast enough?", _failover),
+    "unavailability": Definition("Was the longest outage short enough?", _unavailability),
+}

@@ -1,0 +1,1 @@
+"""Describes a run in sentences."""

@@ -1,0 +1,68 @@
+"""Sentences about what clients could do during a fault, overall and on each side of it."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from faultlab.contract.run import FaultRecord
+from faultlab.history.operations import UNEQUAL, Operation
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.formatting import counted, duration, names, seconds
+from faultlab_operator.runs.times import NS_PER_MS
+
+PAUSE_NS: Final = 250 * NS_PER_MS
+"""A shorter gap between successful writes is not reported as an outage."""
+
+
+def is_unequal_cas(operation: Operation) -> bool:
+    """A cas that found another value. A refusal may carry a term too, so the error decides."""
+    decided = operation.error == UNEQUAL if operation.error else operation.term is not None
+    return operation.f == "cas" and operation.outcome == "fail" and decided
+
+
+def describe_outage(gap: Window, *, writes_lost: bool) -> str:
+    """The longest gap between successful writes, without a full stop. Lost writes do not end a gap."""
+    span = f"{duration(gap.length_ns)}, until {seconds(gap.end_ns)}"
+    return (
+        f"Apart from writes that were lost later, none succeeded for {span}"
+        if writes_lost
+        else f"No write succeeded for {span}"
+    )
+
+
+def describe_sides(
+    fault: FaultRecord,
+    members: Sequence[str],
+    operations: Sequence[Operation],
+    window: Window,
+    *,
+    partial: bool,
+) -> str:
+    """How many operations that began in the window failed on each side; empty if none did.
+
+    An operation counts for the member that was asked last. `partial`: the next fault cuts the window short.
+    """
+    during = [operation for operation in operations if window.holds(operation.start)]
+    asked = {operation.last_member for operation in during}
+    counts = []
+    for side in _sides(fault, [member for member in members if member in asked]):
+        own = [operation for operation in during if operation.last_member in side]
+        counts.append((sum(op.outcome != "ok" and not is_unequal_cas(op) for op in own), len(own), side))
+    if not any(failed for failed, _, _ in counts):
+        return ""
+    (failed, total, side), *others = sorted(counts, key=lambda count: -count[0] / count[1])
+    worst = f"{failed:,} of {counted(total, 'operation')} sent to {names(side)} failed or got no answer"
+    rest = [f"{failed:,} of {total:,} sent to {names(side)}" for failed, total, side in others]
+    when = "Until the next fault began" if partial else "During the fault"
+    return f"{when}, {worst}{', compared with ' if rest else ''}{'; '.join(rest)}."
+
+
+def _sides(fault: FaultRecord, members: Sequence[str]) -> list[list[str]]:
+    """Members that the fault treats alike form a side, whatever the topology."""
+    sides: dict[object, list[str]] = {}
+    for member in members:
+        incoming = frozenset(edge.source for edge in fault.cut_edges if edge.target == member)
+        outgoing = frozenset(edge.target for edge in fault.cut_edges if edge.source == member)
+        sides.setdefault((incoming, outgoing) if fault.cut_edges else member in fault.onsets, []).append(
+            member
+        )
+    return list(sides.values())

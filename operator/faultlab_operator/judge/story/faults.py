@@ -1,0 +1,54 @@
+"""Sentences about what a fault did, to whom and when."""
+
+from collections.abc import Iterator
+
+from faultlab.contract.run import FaultRecord
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.formatting import duration, seconds, times, was
+from faultlab_operator.judge.reachability import hearing_under
+from faultlab_operator.judge.story.topology import describe_links, describe_partition
+from faultlab_operator.judge.validity import history_ns
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.systems.contract import Sentence
+
+
+def describe_fault(fault: FaultRecord, record: RunRecord, window: Window) -> list[Sentence]:
+    """One sentence, or one for each moment at which a pause or a kill hit some of its targets."""
+    if fault.action and fault.onsets:
+        return list(_process_fault(fault, record, window.end_ns))
+    hearing, lasted = hearing_under(fault, record), _lasted(fault, window)
+    if fault.when and fault.began_at is None:
+        what = "a fault began to wait for its target's next write, but was never seen to trigger"
+    elif not hearing.whole:
+        what = describe_partition(hearing, lasted)
+    elif fault.cut_edges:
+        what = f"the network dropped {describe_links(fault.cut_edges)} {lasted}"
+    elif fault.does:
+        what = f"a fault began that {fault.does}; it lasted {lasted}"
+    else:
+        what = f"{fault.name} began; it lasted {lasted}"
+    return [Sentence(window.start_ns, f"At {seconds(window.start_ns)} {what}.")]
+
+
+def describe_restarts(fault: FaultRecord) -> list[str]:
+    """A restart turns a pause or a partition into a crash, so the run shows something else than planned."""
+    return [
+        f"A container of {pod} was restarted {times(count)} during the fault, although the fault did not "
+        "kill it; a liveness probe may have failed."
+        for pod, count in fault.restarts.items()
+    ]
+
+
+def _process_fault(fault: FaultRecord, record: RunRecord, end_ns: int) -> Iterator[Sentence]:
+    onsets = {member: history_ns(record, onset) for member, onset in sorted(fault.onsets.items())}
+    when = " just before a write" if fault.when else ""
+    done = f"killed{when} and kept down" if fault.action == "kill" else f"paused{when}{when and ','}"
+    for shown in dict.fromkeys(map(seconds, sorted(onsets.values()))):
+        members = [member for member, onset in onsets.items() if seconds(onset) == shown]
+        window = Window(min(onsets[member] for member in members), end_ns)
+        yield Sentence(window.start_ns, f"At {shown} {was(members)} {done} {_lasted(fault, window)}.")
+
+
+def _lasted(fault: FaultRecord, window: Window) -> str:
+    length = duration(window.end_ns - window.start_ns) if fault.healed_at else "the rest of the run"
+    return f"for {length}{'' if fault.observed_at else ' (no probe confirmed it)'}"

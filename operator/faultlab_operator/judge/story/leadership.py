@@ -1,0 +1,170 @@
+"""Sentences about who led during a fault and after it, from the members' own events."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from faultlab.contract.run import FaultRecord, RunEvent
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.formatting import counted, duration, names, seconds
+from faultlab_operator.judge.leadership import Reign, leading
+from faultlab_operator.judge.reachability import Hearing
+from faultlab_operator.systems.contract import Sentence
+
+
+@dataclass(frozen=True)
+class Leadership:
+    """One system, from the start of a fault to the start of the next."""
+
+    fault: FaultRecord
+    hearing: Hearing
+    window: Window
+    """Until the fault ends or the next one begins."""
+    until_ns: int
+    """When the next fault begins or the run ends."""
+    ending: str
+    """What closes the window, as in `the fault ended`."""
+    reigns: Sequence[Reign]
+    events: Sequence[RunEvent]
+    title: str
+    """See `System.leader_title`."""
+    lacks_pre_vote: bool
+
+    @cached_property
+    def old(self) -> Reign | None:
+        return leading(self.reigns, self.window.start_ns)
+
+    @cached_property
+    def elected(self) -> list[Reign]:
+        return [reign for reign in self.reigns if self.window.start_ns < reign.start_ns <= self.window.end_ns]
+
+    @cached_property
+    def elected_later(self) -> Reign | None:
+        return next(
+            (each for each in self.reigns if self.window.end_ns < each.start_ns < self.until_ns), None
+        )
+
+    def takeover(self) -> str:
+        """The first election during the fault, as a clause; empty if there was none."""
+        if not self.elected:
+            return ""
+        new = self.elected[0]
+        if self.old is None:
+            what = f"became {self.title}"
+        elif self.old.leader == new.leader:
+            what = f"became {self.title} again"
+        else:
+            what = f"took over from {self.old.leader} as {self.title}"
+        return f"{new.leader} {what} {self._since_start(new.start_ns)}"
+
+    def during(self) -> Iterator[Sentence]:
+        start_ns, end_ns, old = self.window.start_ns, self.window.end_ns, self.old
+        yield from (Sentence(start_ns, text) for text in self._situation())
+        if self.elected:
+            new = self.elected[0]
+            majority = self._needs_majority and self.hearing.can_lead(new.leader)
+            yield Sentence(
+                new.start_ns, f"{self.takeover()}.{f' {self._reach(new.leader)}.' if majority else ''}"
+            )
+            if len(self.elected) > 1:
+                more = counted(len(self.elected) - 1, "more election")
+                yield Sentence(self.elected[1].start_ns, f"{more} followed before {self.ending}.")
+        elif old is not None and old.holds(end_ns) and not self._is_disabled(old):
+            yield Sentence(start_ns, f"{old.leader} remained {self.title}.")
+        elif self.reigns:
+            yield Sentence(end_ns, f"No new {self.title} was elected before {self.ending}.")
+        if old is not None:
+            yield from self._old_leader(old)
+
+    def afterwards(self) -> Iterator[Sentence]:
+        """For a fault that ended before the next one began."""
+        healed_ns, new = self.window.end_ns, self.elected_later
+        leader = leading(self.reigns, healed_ns - 1)
+        if new is not None:
+            if leader is not None:
+                yield from self._disrupted(leader)
+            again = " again" if leader is not None and new.leader == leader.leader else ""
+            when = duration(new.start_ns - healed_ns)
+            yield Sentence(
+                new.start_ns, f"{new.leader} became {self.title}{again} {when} after the fault ended."
+            )
+        elif leader is not None:
+            learned: dict[str, int] = {}
+            for event in self.events:
+                known = event.type == "LeaderKnown" and event.leader == leader.leader
+                if known and event.time_ns is not None and healed_ns <= event.time_ns < self.until_ns:
+                    learned.setdefault(str(event.subject), event.time_ns)
+            if learned:
+                last_ns = max(learned.values())
+                yield Sentence(
+                    last_ns,
+                    f"Within {duration(last_ns - healed_ns)} of the fault's end, {names(sorted(learned))} "
+                    f"learned that {leader.leader} was the {self.title}.",
+                )
+
+    @property
+    def _needs_majority(self) -> bool:
+        """Whether the fault is a partition, and a majority of these members decides."""
+        has_terms = not self.reigns or any(reign.term is not None for reign in self.reigns)
+        return not self.hearing.whole and self.hearing.by_majority and has_terms
+
+    def _is_disabled(self, reign: Reign) -> bool:
+        if self.fault.action:
+            return reign.leader in self.fault.onsets
+        return self._needs_majority and not self.hearing.can_lead(reign.leader)
+
+    def _since_start(self, time_ns: int) -> str:
+        return f"{duration(time_ns - self.window.start_ns)} after the fault began"
+
+    def _reach(self, member: str) -> str:
+        votes, total = self.hearing.votes(member), len(self.hearing.voters)
+        return f"{member} could reach {votes} of the {total} members, counting itself"
+
+    def _situation(self) -> Iterator[str]:
+        hearing, old, groups = self.hearing, self.old, self.hearing.groups()
+        total, needed = len(hearing.voters), f"every decision needs a majority of {hearing.quorum}"
+        if not self._needs_majority:
+            if old is not None and not self.elected and self._is_disabled(old):
+                yield f"{old.leader} was the {self.title}."
+        elif not self.reigns:
+            if groups is not None:
+                sides = [f"{hearing.votes(side[0])} on the side of {side[0]}" for side in groups]
+                yield f"Of the {total} votes, there were {names(sides)}; {needed}."
+        elif not any(hearing.can_lead(member) for member in hearing.members):
+            yield f"No member could reach enough of the others: {needed}."
+        elif old is not None:
+            yield f"The {self.title} {self._reach(old.leader)}; {needed}."
+
+    def _old_leader(self, old: Reign) -> Iterator[Sentence]:
+        if self.fault.action == "kill" and old.leader in self.fault.onsets:
+            return  # A dead process reports no end of its leadership, and believes nothing.
+        new = self.elected[0] if self.elected else None
+        until = "the end of the run" if old.end_ns is None else seconds(old.end_ns)
+        if self._needs_majority and self._is_disabled(old):
+            if old.end_ns is not None and old.end_ns <= self.window.end_ns:
+                yield Sentence(old.end_ns, f"{old.leader} stepped down {self._since_start(old.end_ns)}.")
+            else:
+                text = f"{old.leader} had no majority, but had not stepped down when {self.ending}."
+                yield Sentence(self.window.end_ns, text)
+        elif new is not None and new.leader != old.leader and old.holds(new.start_ns):
+            if old.term is None and not self.hearing.whole:
+                text = f"There were now two leaders: {old.leader} did not step down until {until}."
+                yield Sentence(new.start_ns, text)
+            else:
+                yield Sentence(old.end_ns or self.until_ns, f"{old.leader} did not step down until {until}.")
+
+    def _disrupted(self, leader: Reign) -> Iterator[Sentence]:
+        """A healthy leader steps down when a member comes back from a partition with a higher term."""
+        term = leader.ended_by_term
+        if term is None or leader.end_ns is None or not self._needs_majority or self._is_disabled(leader):
+            return
+        who = next((e.subject for e in self.events if e.type == "ElectionStarted" and e.term == term), None)
+        if who in self.hearing.reached_by(leader.leader):
+            return
+        advice = " preVote: true prevents that." if self.lacks_pre_vote else ""
+        yield Sentence(
+            leader.end_ns,
+            f"{leader.leader} still had a majority, but had to step down after the fault ended: "
+            f"{who or 'another member'} had called an election and came back with a higher term ({term}), "
+            f"which every member must accept.{advice}",
+        )

@@ -1,0 +1,57 @@
+"""What clients lost, in sentences: acknowledged writes that are gone, and reads that were late. Pure."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from faultlab.history.operations import Operation
+from faultlab_operator.judge.formatting import counted, duration, names, seconds
+from faultlab_operator.judge.leadership import Reign
+from faultlab_operator.judge.lost_writes import StaleRead
+
+
+def how_they_were_lost(gone: Sequence[Operation], reigns: Sequence[Reign]) -> Iterator[str]:
+    """Nothing where no write is known to be gone. `reigns` are those of the system under load."""
+    answered = Counter(write.last_member for write in gone if write.last_member is not None)
+    if not answered:
+        return
+    member, count = answered.most_common(1)[0]
+    own = [write for write in gone if write.last_member == member]
+    whose = ("it" if count == 1 else "all of them") if count == len(gone) else f"{count:,} of them"
+    rival = next(
+        (
+            other
+            for reign in reigns
+            if reign.leader == member and any(reign.holds(write.start) for write in own)
+            for other in reigns
+            if _rivals(reign, other)
+        ),
+        None,
+    )
+    if rival is None:
+        yield f"{member} had acknowledged {whose}."
+        return
+    yield (
+        f"{member} had acknowledged {whose}, and the others followed {rival.leader} from "
+        f"{seconds(rival.start_ns)} on."
+    )
+    yield f"In the end the data of {rival.leader} won, and writes that only {member} had were dropped."
+
+
+def who_read_late(stale: Sequence[StaleRead]) -> Iterator[str]:
+    """Nothing where no read was."""
+    if not stale:
+        return
+    answered = Counter(found.read.last_member for found in stale if found.read.last_member is not None)
+    whom = f" from {names([member for member, _ in sorted(answered.items())])}" if answered else ""
+    late = duration(latest(stale))
+    yield f"{counted(len(stale), 'read')}{whom} returned a value that was out of date by up to {late}."
+
+
+def latest(stale: Sequence[StaleRead]) -> int:
+    """For how many nanoseconds something newer had been acknowledged when the latest of them began."""
+    return max(found.read.start - (found.newer.end or found.read.start) for found in stale)
+
+
+def _rivals(reign: Reign, other: Reign) -> bool:
+    """Whether the other began while this one lasted."""
+    return other.leader != reign.leader and reign.start_ns < other.start_ns and reign.holds(other.start_ns)

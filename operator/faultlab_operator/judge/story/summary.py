@@ -1,0 +1,61 @@
+"""A run in three sentences, for whoever has ten seconds. Pure."""
+
+from typing import Final
+
+from faultlab.contract.run import VerdictDocument
+from faultlab_operator.judge.formatting import names
+from faultlab_operator.judge.prevention import prevention_notes
+
+OUTCOMES: Final = {
+    "Pass": "All expectations were met.",
+    "Fail": "An expectation was not met.",
+    "Inconclusive": "This run proves nothing either way.",
+}
+PLAINLY: Final = {
+    "linearizable": ("every answer was correct", "clients got answers that cannot be correct"),
+    "promisedReads": ("reads were as fresh as promised", "reads were older than promised"),
+    "acknowledgedWritesKept": ("nothing was lost", "acknowledged writes were lost"),
+    "freshReads": ("no read was out of date", "reads were out of date"),
+    "leaderChanged": ("another member took over", "no other member took over"),
+    "leaderUnchanged": ("the leader did not change", "the leader changed"),
+    "failover": ("the takeover was fast", "the takeover was too slow"),
+    "unavailability": ("the outage was short", "the outage was too long"),
+    "balanced": ("the load was spread evenly in the end", "one node had far more to do than the others"),
+    "refused": ("there was enough capacity", "requests were refused for lack of capacity"),
+    "lossesHeardLate": (
+        "clients that lost a lock found out in time",
+        "clients that lost a lock found out too late",
+    ),
+    "electionSafety": ("", "two leaders were elected at once"),
+    "logMatching": ("", "two members hold different data"),
+    "memberInvariants": ("", "a member reported a violated invariant"),
+    "singleValueChosen": ("", "two values were chosen"),
+    "mutualExclusion": ("", "a lock had two holders at once"),
+    "staleWritesRefused": ("", "a former lock holder's write was accepted"),
+    "contentsAgree": ("", "the stored data differs from what clients were told"),
+    "singleOwner": ("", "a key belonged to two groups of nodes at once"),
+}
+"""Checks for whoever knows none of them: as they are told where they hold, and where they do not. What holds
+in any good run is not told."""
+
+
+def outcome(verdict: VerdictDocument) -> str:
+    """The verdict in one sentence, by the checks that it rests on."""
+    if verdict.verdict == "Pass" and (prevented := prevention_notes(verdict.checks)):
+        return " ".join(prevented)
+    if verdict.verdict == "Pass" and verdict.parts:
+        return f"As expected: {'; '.join(f'{part.name}: {part.expected}' for part in verdict.parts)}."
+    wanted = {"Pass": ("pass", 0, "As expected"), "Fail": ("fail", 1, "Not as expected")}.get(verdict.verdict)
+    if wanted is not None:
+        result, which, begin = wanted
+        named = [check.name.partition(" of ")[0] for check in verdict.checks if check.result == result]
+        said = [*dict.fromkeys(filter(None, (PLAINLY.get(name, ("", ""))[which] for name in named)))]
+        if said:
+            return f"{begin}: {names(said)}."
+    return OUTCOMES[verdict.verdict]
+
+
+def gist(verdict: VerdictDocument) -> list[str]:
+    """Two sentences at most: what was done to the system, and what came of it."""
+    # Verdicts of earlier releases have no headline.
+    return list(verdict.headline or verdict.story[len(verdict.notes) :][:2])

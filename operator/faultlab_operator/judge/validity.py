@@ -1,0 +1,229 @@
+"""Whether a run counts: why a run that broke nothing may still have proven nothing."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+
+from faultlab.contract.load import LoadChange, LoadConfig
+from faultlab.contract.run import FaultRecord, PhaseRecord
+from faultlab.history.events import Event
+from faultlab.history.operations import Operation
+from faultlab_operator.judge.availability import Window, too_little_load
+from faultlab_operator.judge.client_coverage import Watched, silent_sides
+from faultlab_operator.resources.duration import Duration
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.runs.times import NS_PER_S, wall_ns
+from faultlab_operator.scenario.load_calibration import too_slow
+
+STEADY_NS = 5 * NS_PER_S
+"""How much of the time before a fault is looked at: the load's own start is not held against it."""
+
+
+@dataclass(frozen=True)
+class FaultWindow:
+    """One fault on the history's clock, from its injection to its heal."""
+
+    name: str
+    window: Window
+
+
+def history_ns(record: RunRecord, wall_time: str) -> int:
+    """A wall time on the history's clock; the load must have started."""
+    assert record.load_started_at is not None
+    return wall_ns(wall_time) - wall_ns(record.load_started_at)
+
+
+def fault_windows(record: RunRecord) -> list[FaultWindow]:
+    """The faults that were injected and healed; without a load there is no clock to place them on."""
+    if record.load_started_at is None:
+        return []
+    windows = []
+    for fault in record.faults:
+        if fault.onset is not None and fault.healed_at is not None:
+            start, end = history_ns(record, fault.onset), history_ns(record, fault.healed_at)
+            windows.append(FaultWindow(fault.name, Window(start, end)))
+    return sorted(windows, key=lambda fault: fault.window.start_ns)
+
+
+def load_changes(history: Iterable[Event]) -> tuple[LoadChange, ...]:
+    """What the load pod wrote into its history of who changed the load."""
+    return tuple(
+        msgspec.convert(event.value, LoadChange)
+        for event in history
+        if event.process == "nemesis" and event.f == "load"
+    )
+
+
+def steady_window(
+    windows: Sequence[FaultWindow], operations: Sequence[Operation], changes: Sequence[LoadChange] = ()
+) -> Window:
+    """The last seconds in which the load ran undisturbed: those before the first fault, at its last rate.
+    What is read after the last write is no load."""
+    if not operations:
+        return Window(0, 0)
+    last = next((each for each in reversed(operations) if each.is_write), operations[-1])
+    end = windows[0].window.start_ns if windows else last.start
+    settled = [change.time_ns + NS_PER_S for change in changes if change.by == "lab"]
+    # Of a load that was lowered at the last moment there is no second to look at but those before.
+    start = max([operations[0].start, *(moment for moment in settled if moment <= end - NS_PER_S)])
+    return Window(max(start, end - STEADY_NS), end)
+
+
+def reasons_not_to_count(
+    record: RunRecord,
+    operations: Sequence[Operation],
+    windows: Sequence[FaultWindow],
+    changes: Sequence[LoadChange] = (),
+) -> list[str]:
+    """Every reason, in the order of the run; empty when the run counts."""
+    if failed_to_start(record):
+        return [*record.reasons, _how_to_retry(record)]
+    reasons = [*record.reasons, *(change.message for change in changes if change.from_outside)]
+    ended = next((change for change in changes if change.what == "ended"), None)
+    if not operations:
+        reasons.append("no operation was recorded")
+    elif not record.history_complete:
+        reasons.append("the history is not complete: the load did not finish, or it could not be fetched")
+    for fault in record.faults:
+        reasons += _unproven(fault)
+    if record.has_load:
+        reasons += _load_falls_short(record, operations, _until(ended, windows), changes)
+    missing = len(record.spec.get("timeline") or ()) - len(record.faults)
+    if missing > 0 and ended is not None and not record.faults:
+        reasons.append(f"nothing was broken before {ended.message}")
+    elif missing > 0 and ended is None:
+        reasons.append(f"{missing} of the timeline's faults never started")
+    return list(dict.fromkeys(reasons))
+
+
+def failed_to_start(record: RunRecord) -> bool:
+    """Whether the run was aborted before its timeline began. Everything else it lacks follows from that."""
+    return bool(record.reasons) and _phase(record.phases, "Fault") is None
+
+
+def _how_to_retry(record: RunRecord) -> str:
+    return (
+        "no fault was injected. To try again, repeat `faultlab run` (`--set timeout=10m` allows more time), "
+        f"or run `kubectl delete scenario {record.scenario} -n {record.namespace}` and apply it again"
+    )
+
+
+def _until(ended: LoadChange | None, windows: Sequence[FaultWindow]) -> list[FaultWindow]:
+    """What of the faults a load saw that has ended by itself, as it was to."""
+    if ended is None:
+        return list(windows)
+    return [
+        FaultWindow(fault.name, Window(fault.window.start_ns, min(fault.window.end_ns, ended.time_ns)))
+        for fault in windows
+        if fault.window.start_ns < ended.time_ns
+    ]
+
+
+def _load_falls_short(
+    record: RunRecord,
+    operations: Sequence[Operation],
+    windows: Sequence[FaultWindow],
+    changes: Sequence[LoadChange],
+) -> list[str]:
+    """Why a load proves too little: too slow, too late, or not at every side of a cut."""
+    reasons = _warm_up(record, operations)
+    steady = steady_window(windows, operations, changes)
+    slow = too_slow(arrival(record), operations, steady)
+    reasons += [slow] if slow else []
+    for fault_window in windows:
+        sides = [frozenset(side) for side in record.client_sides.get(fault_window.name, ())]
+        reasons += too_little_load(operations, fault_window.window, sides, fault_window.name)
+    if record.load_started_at is not None:
+        held_up = [Window(each.time_ns, each.time_ns + each.lasted_ns) for each in changes if each.lasted_ns]
+        gathered = _redirects(record) or _ask_one_member(operations, steady)
+        watched, longest_ns = _watched(record, windows, gathered=gathered), _longest_wait_ns(record)
+        if any(change.what == "ended" for change in changes):
+            # The heal and the settling came after it.
+            watched = watched[: len(windows)]
+        reasons += silent_sides(operations, watched, steady, longest_ns, held_up)
+    return reasons
+
+
+def arrival(record: RunRecord) -> dict[str, Any]:
+    """When the load's operations were to start. Of a load with a shape no one rate says that."""
+    load = record.spec.get("load") or {}
+    wanted = load.get("arrival") or {}
+    return {"mode": wanted.get("mode")} if load.get("shape") else wanted
+
+
+def _watched(record: RunRecord, windows: Sequence[FaultWindow], *, gathered: bool) -> list[Watched]:
+    """Each fault with the sides that clients were to reach, then the heal and the settling with all of them.
+
+    Where clients gather at the leader it is not the load that leaves the other members alone.
+    """
+    sides = {
+        fault.name: ()
+        if gathered
+        else tuple(frozenset(side) for side in record.client_sides.get(fault.name, ()))
+        for fault in windows
+    }
+    parts = [Watched(fault.name, fault.window, sides[fault.name]) for fault in windows]
+    every_side = tuple(dict.fromkeys(side for each in sides.values() for side in each))
+    for phase in record.phases:
+        if phase.name in ("Heal", "Settle") and phase.ended_at is not None:
+            window = Window(history_ns(record, phase.started_at), history_ns(record, phase.ended_at))
+            name = "the heal" if phase.name == "Heal" else "the settling"
+            parts.append(Watched(name, window, every_side))
+    return parts
+
+
+def _redirects(record: RunRecord) -> bool:
+    systems = record.spec.get("systems") or ()
+    return any((system.get("spec") or {}).get("onFollower") == "redirect" for system in systems)
+
+
+def _ask_one_member(operations: Sequence[Operation], steady: Window) -> bool:
+    """Whether clients all went to one member before the first fault, as those of a Redis with replicas do."""
+    return len({op.member for op in operations if steady.holds(op.start)}) == 1
+
+
+def _longest_wait_ns(record: RunRecord) -> int:
+    """How long one operation can take, as the load pod has it."""
+    load = record.spec.get("load") or {}
+    timeout_ms = Duration(str(load.get("operationTimeout", "1s"))).ms
+    config = LoadConfig("", (), operation_timeout_ms=round(timeout_ms), retries=load.get("retries", True))
+    return int(config.longest_operation_s * NS_PER_S)
+
+
+def _unproven(fault: FaultRecord) -> list[str]:
+    because = f": {fault.message}" if fault.message else ""
+    if fault.injected_at is None:
+        return [f"{fault.name} was never injected{because}"]
+    if fault.observed_at is None:
+        return [f"{fault.name} was injected, and probes did not see it take effect{because}"]
+    if fault.healed_at is None or fault.heal_verified_at is None:
+        return [f"the heal of {fault.name} was not verified{because}"]
+    return []
+
+
+def _warm_up(record: RunRecord, operations: Sequence[Operation]) -> list[str]:
+    wanted = record.spec.get("warmUp") or {}
+    minimum = float(wanted.get("minimumOperationsPerSecond") or 0)
+    phase = _phase(record.phases, "WarmUp")
+    if phase is None or phase.ended_at is None or record.load_started_at is None:
+        return ["the load never warmed up"]
+    if not minimum:
+        return []
+    end = history_ns(record, phase.ended_at)
+    length = int(Duration(str(wanted.get("duration", "5s"))).ms * 1_000_000)
+    window = Window(max(0, end - length), end)
+    done = sum(
+        1
+        for op in operations
+        if op.outcome == "ok" and op.completed is not None and window.holds(op.completed)
+    )
+    rate = done / window.seconds if window.end_ns > window.start_ns else 0.0
+    if rate >= minimum:
+        return []
+    return [f"only {rate:.0f} operations/s succeeded while warming up; at least {minimum:.0f} are needed"]
+
+
+def _phase(phases: Sequence[PhaseRecord], name: str) -> PhaseRecord | None:
+    return next((phase for phase in phases if phase.name == name), None)

@@ -1,0 +1,149 @@
+"""The verdict on a run, as a pure function of what the run's directory holds.
+
+- Fail: a safety property was violated (that is proof, whatever else went wrong), or the run counts and
+  an expectation was not met.
+- Inconclusive: the run does not count (the fault did not take effect, too little load, ...), or a check
+  could not be decided.
+- Pass: everything expected is proven.
+"""
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+
+from faultlab.contract.run import CheckRecord, OperationCounts, RunEvent, Verdict, VerdictDocument
+from faultlab.history.operations import Operation
+from faultlab_operator.judge.durability import Answers
+from faultlab_operator.judge.expectations import Findings, check_expectations, is_proof
+from faultlab_operator.judge.gaps import first_gap_ns
+from faultlab_operator.judge.invariants import accounts, check_promises, numbers
+from faultlab_operator.judge.leadership import is_election
+from faultlab_operator.judge.linearizability import Checker, HistoryChecks
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.measures import Measured, take_all
+from faultlab_operator.judge.prevention import prevention_notes
+from faultlab_operator.judge.reachability import leader_title
+from faultlab_operator.judge.served_ratio import share_served
+from faultlab_operator.judge.story.narrative import tell
+from faultlab_operator.judge.validity import (
+    arrival,
+    failed_to_start,
+    fault_windows,
+    load_changes,
+    reasons_not_to_count,
+    steady_window,
+)
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.runs.times import format_time, wall_ns
+from faultlab_operator.scenario.load_calibration import what_was_managed
+
+
+def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocument:
+    """The verdict. `deadline` is of `time.monotonic()`, for the checks.
+
+    Raises SpecError for an expectation that is not known.
+    """
+    record = run.record
+    windows, changes = fault_windows(record), load_changes(run.history)
+    steady = steady_window(windows, run.operations, changes)
+    elections = _elections(record, run.events)
+    answers = Answers(run, [fault.window for fault in windows])
+    lasting = [each for each in run.operations if each.index not in run.gone]
+    by_system = accounts(run, windows)
+    own_failover = by_system[record.under_load].failover if record.under_load in by_system else None
+    measures = take_all(Measured(record, lasting, bool(elections), own_failover), windows, steady)
+    injected_ns = min((wall_ns(f.onset) for f in record.faults if f.onset), default=None)
+    history = HistoryChecks(
+        run.history, record.weak_reads, checker, deadline, first_gap_ns(record, run.history)
+    )
+    findings = Findings(
+        history=history,
+        answers=answers,
+        promises=check_promises(record, run.events, run.history, history.ask_of),
+        measures=measures,
+        numbers=numbers(run, windows),
+        injected_ns=injected_ns,
+        leader_before=_leader_at(elections, injected_ns),
+        elections=elections,
+    )
+    checks = check_expectations(record.spec.get("expect") or (), findings)
+    not_counting = reasons_not_to_count(record, run.operations, windows, changes)
+    notes = (
+        what_was_managed(arrival(record), run.operations, steady, [fault.window for fault in windows])
+        if record.has_load
+        else ()
+    )
+    told = list(by_system.values())
+    story = tell(run, lasting, answers.losses(), told)
+    verdict, reasons = decide(checks, not_counting)
+    if verdict == "Inconclusive" and failed_to_start(record):
+        reasons = not_counting
+    if not not_counting:
+        notes = (*prevention_notes(checks), *notes)
+    return VerdictDocument(
+        verdict=verdict,
+        reasons=tuple(reasons),
+        scenario=record.scenario,
+        namespace=record.namespace,
+        world=record.world,
+        seed=record.seed,
+        operations=_counts(run.operations),
+        failover_ms=measures["failover"].ms,
+        unavailability_ms=measures["unavailability"].ms,
+        leader_before=findings.leader_before,
+        leader_after=_leader_at(elections, None),
+        terms=_terms(elections, wall_ns(record.started_at)),
+        faults=record.faults,
+        checks=tuple(checks),
+        started_at=record.started_at,
+        ended_at=format_time(datetime.now(UTC)),
+        versions=record.versions,
+        settings=record.spec,
+        story=(*notes, *story.sentences),
+        headline=story.headline,
+        leader_title=leader_title(record, record.under_load),
+        parts=tuple(part for each in told for part in each.parts),
+        notes=notes,
+        lost_writes=len(run.gone) + run.kept.uncounted,
+        not_stated={name: each.reason for name, each in measures.items() if each.ms is None},
+        served=share_served(run.operations, record.missed) if record.has_load else None,
+        heat_maps=tuple(heat_map for each in told for heat_map in each.heat_maps),
+        tables=tuple(table for each in told for table in each.tables),
+    )
+
+
+def decide(checks: Sequence[CheckRecord], not_counting: Sequence[str]) -> tuple[Verdict, list[str]]:
+    """The verdict and its reasons, the deciding ones first."""
+    violated = [f"{check.name}: {check.message}" for check in checks if check.result == "fail"]
+    proof = [check for check in checks if check.result == "fail" and is_proof(check.name)]
+    undecided = [f"{check.name} is unknown: {check.message}" for check in checks if check.result == "unknown"]
+    if proof or (violated and not not_counting):
+        return "Fail", [*violated, *not_counting, *undecided]
+    if not_counting or undecided:
+        return "Inconclusive", [*not_counting, *undecided, *violated]
+    return "Pass", []
+
+
+def _elections(record: RunRecord, events: Sequence[RunEvent]) -> tuple[RunEvent, ...]:
+    """Those of the system under load."""
+    members = record.members.get(record.under_load, ())
+    return tuple(event for event in events if is_election(event) and event.subject in members)
+
+
+def _leader_at(elections: Sequence[RunEvent], before_ns: int | None) -> str | None:
+    """The last to be elected before this wall time; without a time, the last of all."""
+    elected = [event for event in elections if before_ns is None or wall_ns(event.wall_time) < before_ns]
+    latest = max(elected, key=lambda event: (event.term or 0, wall_ns(event.wall_time)), default=None)
+    return latest.subject if latest is not None else None
+
+
+def _terms(elections: Sequence[RunEvent], start_ns: int) -> tuple[int, ...]:
+    """Those of the run itself: a system that was there before has had others."""
+    own = [event.term for event in elections if wall_ns(event.wall_time) >= start_ns]
+    return tuple(dict.fromkeys(term for term in own if term is not None))
+
+
+def _counts(operations: Sequence[Operation]) -> OperationCounts:
+    counted = {"ok": 0, "fail": 0, "info": 0}
+    for operation in operations:
+        counted[operation.outcome] += 1
+    return OperationCounts(**counted)

@@ -1,0 +1,1 @@
+"""LoadTest: its resource, its pod and its reconciler."""

@@ -1,0 +1,184 @@
+"""LoadTest -> ConfigMap and one bare Pod: a load that died must not start again and spoil a history."""
+
+from typing import Final
+
+from faultlab.contract.labels import SCENARIO
+from faultlab.contract.load import Arrival, Keys, LoadConfig, Mix, Shape, Spikes, Stage, Stop, Waves
+from faultlab.contract.member import PeerAddress
+from faultlab.contract.ports import LOCUST_PORT
+from faultlab_operator.children.common import (
+    CONTAINER_SECURITY,
+    POD_SECURITY,
+    Object,
+    child_labels,
+    child_metadata,
+    config_map,
+    http_probe,
+)
+from faultlab_operator.loads.resource import LoadTest
+from faultlab_operator.resources.duration import Duration
+
+APP: Final = "load"
+COMPONENT: Final = "load"
+LOGIN_FOLDER: Final = "/etc/faultlab/login"
+TERMINATION_GRACE_S: Final = 5
+WITH_SESSIONS: Final = "faultlab"
+"""What a store speaks that applies a write once however often it is sent."""
+
+
+def load_pod_name(name: str) -> str:
+    return f"{name}-load"
+
+
+def arrival_of(load: LoadTest) -> Arrival:
+    """When operations are to start, for the load pod."""
+    return Arrival(load.spec.arrival.mode, load.spec.arrival.operations_per_second)
+
+
+def keys_of(load: LoadTest) -> Keys:
+    """What the spec leaves out is as `Keys` has it."""
+    said = load.spec.keys.model_dump(exclude_none=True)
+    if (every := said.pop("move_every", None)) is not None:
+        said["move_every_ms"] = round(Duration(every).ms)
+    return Keys(**said)
+
+
+def shape_of(load: LoadTest) -> Shape | None:
+    """As the load pod has it."""
+    shape = load.spec.shape
+    if shape is None:
+        return None
+    spikes, waves = shape.spikes, shape.waves
+    return Shape(
+        steps=tuple(
+            Stage(each.times, None if each.duration is None else round(each.duration.ms))
+            for each in shape.steps or ()
+        ),
+        spikes=None
+        if spikes is None
+        else Spikes(spikes.times, round(spikes.every.ms), round(spikes.duration.ms)),
+        waves=None if waves is None else Waves(waves.times, round(waves.every.ms)),
+    )
+
+
+def stop_of(load: LoadTest) -> Stop | None:
+    """As the load pod has it."""
+    stop = load.spec.stop
+    if stop is None:
+        return None
+    return Stop(
+        after_ms=None if stop.after is None else round(stop.after.ms),
+        operations=stop.operations,
+        error_rate=stop.error_rate,
+        p99_ms=None if stop.p99 is None else stop.p99.ms,
+    )
+
+
+def load_config(
+    load: LoadTest,
+    members: tuple[PeerAddress, ...],
+    seed: int,
+    *,
+    speaks: str = WITH_SESSIONS,
+    login: str | None = None,
+) -> LoadConfig:
+    """What the load pod reads; `seed` is used where the spec names none. For `login` see `load_children`."""
+    spec = load.spec
+    return LoadConfig(
+        name=load.metadata.name,
+        members=members,
+        users=spec.users,
+        workers=spec.workers,
+        arrival=arrival_of(load),
+        mix=Mix(**spec.mix.model_dump()),
+        keys=keys_of(load),
+        operation_timeout_ms=round(spec.operation_timeout.ms),
+        retries=spec.retries,
+        sessions=spec.sessions and speaks == WITH_SESSIONS,
+        login_dir=LOGIN_FOLDER if _login(load, login) is not None else None,
+        record=spec.record,
+        seed=spec.seed if spec.seed is not None else seed,
+        # A system may outlive a load: what an earlier one wrote must not be read by this one.
+        key_prefix=f"{load.metadata.uid[:8]}-",
+        speaks=speaks,
+        reads=spec.reads,
+        shape=shape_of(load),
+        stop=stop_of(load),
+        # A warm-up is to be even, and the one who made the load ends it.
+        held_back=SCENARIO in load.metadata.labels,
+    )
+
+
+def load_children(
+    load: LoadTest,
+    members: tuple[PeerAddress, ...],
+    seed: int,
+    image: str,
+    *,
+    speaks: str = WITH_SESSIONS,
+    login: str | None = None,
+) -> list[Object]:
+    """The load's ConfigMap and Pod.
+
+    `login` is the Secret of the user whom clients log in as where the LoadTest names none.
+    """
+    name = load.metadata.name
+    labels = child_labels(APP, COMPONENT, name, load.spec.system.kind, load.spec.system.name)
+    said = load_config(load, members, seed, speaks=speaks, login=login)
+    config = config_map(f"{name}-load-config", "LoadTest", load.metadata, labels, said)
+    pod = {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": child_metadata(load_pod_name(name), "LoadTest", load.metadata, labels),
+        "spec": _pod_spec(load, _login(load, login), image),
+    }
+    return [config, pod]
+
+
+def _login(load: LoadTest, otherwise: str | None) -> str | None:
+    return otherwise if load.spec.client_auth is None else load.spec.client_auth.secret_name
+
+
+def _pod_spec(load: LoadTest, login: str | None, image: str) -> Object:
+    mounts: list[Object] = []
+    volumes: list[Object] = []
+    if login is not None:
+        mounts = [{"name": "login", "mountPath": LOGIN_FOLDER, "readOnly": True}]
+        volumes = [{"name": "login", "secret": {"secretName": login}}]
+    return {
+        "restartPolicy": "Never",
+        "terminationGracePeriodSeconds": TERMINATION_GRACE_S,
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        "securityContext": POD_SECURITY,
+        "containers": [
+            {
+                "name": "load",
+                "image": image,
+                "imagePullPolicy": "IfNotPresent",
+                "command": ["faultlab-load", "--config", "/config/config.json"],
+                "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
+                "ports": [{"name": "web", "containerPort": LOCUST_PORT, "protocol": "TCP"}],
+                "resources": {
+                    "requests": {"cpu": f"{100 * load.spec.workers}m", "memory": "128Mi"},
+                    "limits": {"memory": f"{512 + 256 * load.spec.workers}Mi"},
+                },
+                "securityContext": CONTAINER_SECURITY,
+                "readinessProbe": http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
+                # Why a load refused to start is in its pod's status, and from there in the LoadTest's.
+                "terminationMessagePolicy": "FallbackToLogsOnError",
+                "volumeMounts": [
+                    {"name": "config", "mountPath": "/config", "readOnly": True},
+                    {"name": "data", "mountPath": "/data"},
+                    {"name": "tmp", "mountPath": "/tmp"},
+                    *mounts,
+                ],
+            }
+        ],
+        "volumes": [
+            {"name": "config", "configMap": {"name": f"{load.metadata.name}-load-config"}},
+            {"name": "data", "emptyDir": {"sizeLimit": "2Gi"}},
+            {"name": "tmp", "emptyDir": {"sizeLimit": "64Mi"}},
+            *volumes,
+        ],
+    }

@@ -1,0 +1,434 @@
+"""LoadTest: clients that load a system and record every operation, in one pod."""
+
+from typing import Annotated, ClassVar, Final, Literal
+
+from pydantic import Field
+
+from faultlab.contract.load import MOST_NEW_KEYS
+from faultlab_operator.resources.base import AGE, Column, Model, Resource, Rule, Status, SystemReference, Text
+from faultlab_operator.resources.containers import SecretName
+from faultlab_operator.resources.duration import Duration, cel_pattern
+
+
+class Arrival(Model):
+    """When operations start."""
+
+    mode: Literal["closedLoop", "constantRate"] = Field(
+        default="closedLoop",
+        description="closedLoop: each user sends its next operation when the last was answered. "
+        "constantRate: operations start on a schedule that slow replies do not delay, and latency counts "
+        "from there.",
+    )
+    operations_per_second: float | None = Field(
+        default=None, ge=1, le=100_000, description="The rate of all users together; for constantRate."
+    )
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "self.mode != 'constantRate' || has(self.operationsPerSecond)",
+            "constantRate needs a rate: write for example arrival: {mode: constantRate, "
+            "operationsPerSecond: 400}",
+        ),
+        Rule(
+            "self.mode != 'closedLoop' || !has(self.operationsPerSecond)",
+            "closedLoop has no rate of its own: write mode: constantRate, or leave operationsPerSecond out",
+        ),
+    )
+
+
+class Mix(Model):
+    """Relative weights of the operations. Each key is a register, a list, a counter or a decision."""
+
+    read: int = Field(default=50, ge=0, le=1000)
+    write: int = Field(default=50, ge=0, le=1000)
+    cas: int = Field(default=0, ge=0, le=1000, description="Compare and set.")
+    append: int = Field(default=0, ge=0, le=1000, description="Appends a value to a list.")
+    incr: int = Field(default=0, ge=0, le=1000, description="Adds one to a counter.")
+    propose: int = Field(default=0, ge=0, le=1000, description="Proposes a value for the one decision.")
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "self.read + self.write + self.cas + self.append + self.incr + self.propose > 0",
+            "a mix of nothing is no load: write for example mix: {read: 50, write: 35, cas: 15}",
+        ),
+    )
+
+
+_PART: Final = "The rest goes to all keys alike."
+
+
+class Keys(Model):
+    """Which keys are used, and how often each. Each load has keys of its own."""
+
+    count: int = Field(
+        default=50,
+        ge=1,
+        le=100_000,
+        description="How many there are. For sequential: after so many new ones the first comes again.",
+    )
+    distribution: Literal["uniform", "zipfian", "hotspot", "moving", "latest", "sequential"] = Field(
+        default="uniform",
+        description="uniform: all keys alike. zipfian: a few often, most of them rarely, as words in a text. "
+        "hotspot: hotKeys get a part of all operations, or one key does, as a celebrity. moving: a hotspot "
+        "that goes to other keys after a while. latest: all are written alike, and reads favour what was "
+        "written last, as in a news feed. sequential: each write takes the next new key, as a database gives "
+        "ids, and reads go to any of those before it.",
+    )
+    exponent: float = Field(
+        default=0.99, ge=0.01, le=5, description="For zipfian and latest: the higher, the more skewed."
+    )
+    hot_keys: int | None = Field(
+        default=None,
+        ge=1,
+        le=100_000,
+        description="For hotspot and moving: how many keys are hot at a time, neighbours in their order. 1 "
+        "when left out.",
+    )
+    hot_reads: float | None = Field(
+        default=None,
+        ge=0,
+        le=1,
+        description="For hotspot and moving: the share of reads that goes to the hot keys. "
+        f"{_PART} 0.5 when left out.",
+    )
+    hot_writes: float | None = Field(
+        default=None,
+        ge=0,
+        le=1,
+        description="For hotspot and moving: the share of writes, and of whatever else changes keys, that "
+        f"goes to the hot keys. {_PART} 0.5 when left out.",
+    )
+    move_every: Duration | None = Field(
+        default=None, description="For moving: how long the same keys are hot. 10s when left out."
+    )
+    ordered: bool | None = Field(
+        default=None,
+        description="Name the keys so that they sort in the order of their numbers (k000007-ID, not ID-k7), "
+        "for stores that keep neighbours together. hotspot, moving and latest always do, and sequential with "
+        "the number at the end (ID-k000007).",
+    )
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "!has(self.hotKeys) || self.hotKeys <= self.count",
+            "there are more hot keys than keys: write hotKeys no greater than count",
+        ),
+        Rule(
+            f"self.distribution != 'sequential' || (self.count >= 1000 && self.count <= {MOST_NEW_KEYS})",
+            "sequential makes a new key with each write, and all are read again in the end: write for how "
+            f"many there is room, from 1000 to {MOST_NEW_KEYS}, for example count: {MOST_NEW_KEYS}",
+        ),
+        Rule(
+            f"!has(self.moveEvery) || !self.moveEvery.matches('{cel_pattern()}') || "
+            "duration(self.moveEvery) >= duration('100ms')",
+            "the hot spot moves too fast to be followed: write at least moveEvery: 100ms",
+        ),
+    )
+
+
+Times = Annotated[float, Field(ge=0, le=50)]
+"""By what users or rate are multiplied. `_SOMETHING` has the lower bound."""
+_SOMETHING: Final = Rule(
+    # Not in the schema: a server that is given a whole number cuts off what a bound has behind its point.
+    "self.times >= 0.05",
+    "a load of nothing proves nothing: write times of at least 0.05",
+)
+_STAGES: Final = 32
+
+
+def _at_least(field: str, least: str, message: str) -> Rule:
+    """`field` is a duration that may be left out."""
+    return Rule(
+        f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
+        f"duration(self.{field}) >= duration('{least}')",
+        message,
+    )
+
+
+class Stage(Model):
+    """One step."""
+
+    times: Times = Field(description="The load's multiplier.")
+    duration: Duration | None = Field(
+        default=None, description="Until the next step; only the last step may omit it."
+    )
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        _SOMETHING,
+        _at_least("duration", "1s", "a load cannot follow so fast: write at least duration: 1s"),
+    )
+
+
+class Spikes(Model):
+    """Short, repeated bursts of load."""
+
+    times: Times = Field(description="The load's multiplier during a spike.")
+    every: Duration = Field(description="From one spike's start to the next; also the delay of the first.")
+    duration: Duration = Field(description="How long a spike lasts.")
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        _SOMETHING,
+        _at_least("duration", "1s", "a load cannot follow so fast: write at least duration: 1s"),
+        Rule(
+            f"!self.every.matches('{cel_pattern()}') || !self.duration.matches('{cel_pattern()}') || "
+            "duration(self.duration) < duration(self.every)",
+            "a spike must end before the next one begins: write a duration shorter than every",
+        ),
+    )
+
+
+class Waves(Model):
+    """Load that rises and falls smoothly, like day and night."""
+
+    times: Times = Field(description="The load's multiplier at the crest; below 1 it is a trough.")
+    every: Duration = Field(description="From the load as it is to the crest and back.")
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        _SOMETHING,
+        _at_least("every", "4s", "a load cannot follow so fast: write at least every: 4s"),
+    )
+
+
+class Shape(Model):
+    """How the load differs from `users` and `arrival` as time passes: of constantRate the rate is multiplied,
+    of closedLoop the users are."""
+
+    steps: Annotated[list[Stage], Field(min_length=1, max_length=_STAGES)] | None = Field(
+        default=None, description="One after the other."
+    )
+    spikes: Spikes | None = None
+    waves: Waves | None = None
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "(has(self.steps) ? 1 : 0) + (has(self.spikes) ? 1 : 0) + (has(self.waves) ? 1 : 0) == 1",
+            "a load has one shape: write one of steps, spikes and waves, for example spikes: {times: 5, "
+            "every: 30s, duration: 3s}",
+        ),
+        Rule(
+            "!has(self.steps) || self.steps.filter(s, !has(s.duration)).size() == 0 || "
+            "(self.steps.filter(s, !has(s.duration)).size() == 1 && "
+            "!has(self.steps[self.steps.size() - 1].duration))",
+            "no step can follow an endless one: write a duration for each step but the last",
+        ),
+    )
+
+
+class Stop(Model):
+    """What ends the load by itself, whichever comes first."""
+
+    after: Duration | None = Field(default=None, description="This long after its first answer.")
+    operations: int | None = Field(
+        default=None, ge=1, le=10**9, description="This many have completed, whatever their outcome."
+    )
+    error_rate: float | None = Field(
+        default=None,
+        ge=0.001,
+        le=1,
+        description="This share of the operations of the last three seconds failed, or nobody knows of them.",
+    )
+    p99: Duration | None = Field(
+        default=None,
+        description="One in a hundred operations of the last three seconds took at least this long.",
+    )
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "has(self.after) || has(self.operations) || has(self.errorRate) || has(self.p99)",
+            "nothing would ever end this load: write for example stop: {after: 5m, errorRate: 0.2}",
+        ),
+        _at_least("after", "1s", "the load would be over before it began: write at least after: 1s"),
+        _at_least("p99", "1ms", "every load would end at once: write at least p99: 1ms"),
+    )
+
+
+class LoginSecret(Model):
+    """A user and its password. The load's keys have no fixed prefix, so the user needs access to all."""
+
+    secret_name: SecretName = Field(
+        description="A Secret in this namespace with the keys `username` and `password`, as one of the type "
+        "kubernetes.io/basic-auth has them."
+    )
+
+
+MOST_USERS: Final = 2000
+_IS_ENOUGH: Final = f"times * double(self.users) <= {MOST_USERS}.0"
+_ENOUGH_USERS: Final = (
+    f"(!has(self.shape.spikes) || self.shape.spikes.{_IS_ENOUGH}) && "
+    f"(!has(self.shape.waves) || self.shape.waves.{_IS_ENOUGH}) && "
+    f"(!has(self.shape.steps) || self.shape.steps.all(s, s.{_IS_ENOUGH}))"
+)
+
+
+class LoadTestSpec(Model):
+    """What load is wanted. Users and arrival are followed while it runs; the rest is fixed once it begins."""
+
+    system: SystemReference
+    users: int = Field(
+        default=20,
+        ge=1,
+        le=MOST_USERS,
+        description="Concurrent clients. User i is pinned to member i modulo their number, so that every "
+        "side "
+        "of a partition has clients.",
+    )
+    workers: int = Field(default=1, ge=1, le=16, description="Processes that share the users and the rate.")
+    arrival: Arrival = Field(default_factory=Arrival)
+    mix: Mix = Field(default_factory=Mix)
+    keys: Keys = Field(default_factory=Keys)
+    operation_timeout: Duration = Field(
+        default=Duration("1s"),
+        description="How long to wait for an answer, each time that an operation is sent.",
+    )
+    retries: bool = Field(
+        default=True,
+        description="Send a write whose outcome is unknown again, at other members too, for up to three "
+        "seconds. Otherwise its outcome counts as unknown at once.",
+    )
+    sessions: bool = Field(
+        default=True,
+        description="Send writes within a session and under a number, so that one sent again is applied "
+        "once. Without sessions retries apply some writes twice, which the checks of a Scenario find. Stores "
+        "that the lab did not make have none: there no write is sent again.",
+    )
+    reads: Literal["linearizable", "serializable"] = Field(
+        default="linearizable",
+        description="How clients of etcd ask. linearizable: reads see every write that was acknowledged "
+        "before them. serializable: whichever member is asked answers from what it has. What reads of the "
+        "lab's own systems promise, these systems say themselves.",
+    )
+    client_auth: LoginSecret | None = Field(
+        default=None,
+        description="Whom the clients log in as, where the system asks for it; when left out the "
+        "user whom the system itself names, if any.",
+    )
+    shape: Shape | None = Field(
+        default=None,
+        description="Steps, spikes or waves instead of an even load. In a Scenario they begin with its "
+        "timeline.",
+    )
+    stop: Stop | None = Field(
+        default=None,
+        description="When the load ends by itself; else it goes on until it is deleted. In a Scenario this "
+        "counts from the end of the warm-up, and the run then goes on to heal and judge.",
+    )
+    record: bool = Field(default=True, description="Keep every operation in the history that is checked.")
+    seed: int | None = Field(
+        default=None, ge=0, le=2**53 - 1, description="Seeds keys, values and the order of operations."
+    )
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "self.workers <= self.users",
+            "a worker without a user does nothing: write workers no greater than users",
+        ),
+        Rule(
+            f"!self.operationTimeout.matches('{cel_pattern()}') || "
+            "(duration(self.operationTimeout) >= duration('10ms') && "
+            "duration(self.operationTimeout) <= duration('10s'))",
+            "operationTimeout must be at least 10ms and at most 10s: write for example operationTimeout: 1s",
+        ),
+        Rule(
+            f"!has(self.shape) || self.arrival.mode == 'constantRate' || ({_ENOUGH_USERS})",
+            f"the shape would need more than {MOST_USERS} users: write fewer users, or lower times",
+        ),
+    )
+
+
+class LoadTestStatus(Status):
+    """What the load pod reports."""
+
+    phase: Literal["Waiting", "Starting", "Running", "Stopped", "Finishing", "Finished", "Failed"] | None = (
+        Field(
+            default=None,
+            description="Waiting: the system is not Ready yet. Stopped: on Locust's page, where it can be "
+            "started again.",
+        )
+    )
+    users: int | None = Field(default=None, ge=0, description="Clients that are active now.")
+    operations: int | None = Field(default=None, ge=0, description="Completed: ok, fail and info together.")
+    ok: int | None = Field(default=None, ge=0)
+    fail: int | None = Field(default=None, ge=0, description="Certainly did not happen.")
+    info: int | None = Field(default=None, ge=0, description="Nobody knows whether they happened.")
+    busy: int | None = Field(
+        default=None,
+        ge=0,
+        description="Of those that failed: refused because the system was at its capacity.",
+    )
+    missed: int | None = Field(
+        default=None, ge=0, description="Scheduled operations that no user was free to start in time."
+    )
+    operations_per_second: float | None = Field(default=None, ge=0, description="In the last second.")
+    offered_per_second: float | None = Field(
+        default=None, ge=0, description="For constantRate: the operations that are due each second now."
+    )
+    times: float | None = Field(
+        default=None, ge=0, description="For a load with a shape: the current multiplier."
+    )
+    ended: Text | None = Field(default=None, description="Which condition of `stop` was met.")
+    p50_ms: float | None = Field(default=None, ge=0)
+    p99_ms: float | None = Field(default=None, ge=0)
+    url: Text | None = Field(default=None, description="Locust's own page, where browsers reach it.")
+    pod: str | None = Field(default=None, max_length=63)
+
+
+_BEGUN: Final = "has(oldSelf.status) && has(oldSelf.status.pod)"
+_OVER: Final = f"{_BEGUN} && has(oldSelf.status.phase) && oldSelf.status.phase in ['Finished', 'Failed']"
+
+
+def _stays(field: str, *, optional: bool = False) -> Rule:
+    """`field` is what clients and history rest on from the load's first operation to its last."""
+    same = f"self.spec.{field} == oldSelf.spec.{field}"
+    if optional:
+        both = f"has(self.spec.{field}) == has(oldSelf.spec.{field})"
+        same = f"({both} && (!has(self.spec.{field}) || {same}))"
+    return Rule(
+        f"!({_BEGUN}) || {same}",
+        f"spec.{field} is fixed once the load has begun: write it as it was, or delete the LoadTest and "
+        "apply it again; users and arrival can be changed while it runs",
+        transition=True,
+    )
+
+
+class LoadTest(Resource):
+    """Clients that load a system and record every operation."""
+
+    kind_name: ClassVar[str] = "LoadTest"
+    plural: ClassVar[str] = "loadtests"
+    short_names: ClassVar[tuple[str, ...]] = ("load", "loads")
+    columns: ClassVar[tuple[Column, ...]] = (
+        Column("Phase", ".status.phase"),
+        Column("Users", ".status.users", "integer", "Clients that are active now.", wide=True),
+        Column("Ops", ".status.operations", "integer", "Operations completed."),
+        Column("Rate", ".status.operationsPerSecond", "number", "Operations per second just now."),
+        Column("URL", ".status.url", description="Locust's own page."),
+        Column("System", ".spec.system.name", wide=True),
+        AGE,
+    )
+    root_rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "size(self.metadata.name) <= 52",
+            "metadata.name is too long for the pod's name to be derived from it: write at most 52 characters",
+        ),
+        Rule(
+            f"!({_OVER}) || self.spec == oldSelf.spec",
+            "this load is over, and a load runs once: delete the LoadTest and apply it again",
+            transition=True,
+        ),
+        _stays("system"),
+        _stays("workers"),
+        _stays("mix"),
+        _stays("keys"),
+        _stays("operationTimeout"),
+        _stays("retries"),
+        _stays("sessions"),
+        _stays("clientAuth", optional=True),
+        _stays("record"),
+        _stays("reads"),
+        _stays("seed", optional=True),
+        _stays("shape", optional=True),
+        _stays("stop", optional=True),
+    )
+
+    spec: LoadTestSpec
+    status: LoadTestStatus = Field(default_factory=LoadTestStatus)

@@ -1,0 +1,100 @@
+"""The members of a past run as they were, put together from what they told. Pure."""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from faultlab.contract.member import MemberStatus
+from faultlab.contract.observatory import Holds, LogEnds, Spread, System, Tick
+from faultlab.contract.run import MemberView, RunEvent
+from faultlab_operator.core import Key
+from faultlab_operator.judge.leadership import is_election
+from faultlab_operator.replay.view_model import places_of, system_document, unix_ms
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.contract import Place
+
+
+class Members:
+    """Of all systems of one run."""
+
+    def __init__(self, record: RunRecord, id_of_system: Callable[[str], str]) -> None:
+        self._began_ms = unix_ms(record.started_at) or 0
+        self._ids = {name: id_of_system(name) for name in record.members}
+        self._homes = {member: name for name, members in record.members.items() for member in members}
+        self._views = {
+            name: {member: MemberView(member, False) for member in members}
+            for name, members in record.members.items()
+        }
+        self._places: dict[str, Mapping[str, Place]] = {
+            name: places_of(_manifest(record, name)) for name in record.members
+        }
+
+    def changes(self, events: Sequence[RunEvent]) -> Iterator[System | Tick | Holds | Spread]:
+        """A `System` whenever one of its members becomes another, how far each has applied its log, and what
+        the system itself shows."""
+        told = [event for event in events if event.source == "member" and event.subject in self._homes]
+        led = {self._homes[event.subject or ""] for event in told if is_election(event)}
+        told = sorted([*told, *self._silent(events)], key=lambda event: event.wall_time)
+        for name in self._views:
+            yield self._document(name, self._began_ms, name in led)
+        for event in told:
+            member, at_ms = event.subject or "", unix_ms(event.wall_time) or 0
+            name = self._homes[member]
+            kind = self._ids[name].partition("/")[0]
+            shown = SYSTEMS[kind].showed(self._ids[name], at_ms, event) if kind in SYSTEMS else None
+            if shown is not None:
+                yield shown
+            if event.weight == "checkpoint":
+                if event.index is not None:
+                    yield Tick(at_ms, logs={self._ids[name]: {member: LogEnds(applied=event.index)}})
+                continue
+            if event.type == "ShardLed":  # its term is the shard's, not the member's
+                continue
+            before = self._views[name][member]
+            self._views[name][member] = after = _after(before, event, name in led)
+            if after != before:
+                yield self._document(name, at_ms, name in led)
+
+    def _silent(self, events: Sequence[RunEvent]) -> Iterator[RunEvent]:
+        """Members that tell no events were there when the run went on, or it would not have."""
+        speak = {event.subject for event in events if event.source == "member"}
+        began = [e.wall_time for e in events if e.type == "PhaseChanged" and e.subject == "WarmUp"]
+        for member in sorted(self._homes.keys() - speak) if began else ():
+            yield RunEvent(0, began[0], "member", "Started", "", subject=member)
+
+    def _document(self, name: str, at_ms: int, is_led: bool) -> System:
+        views = self._views[name]
+        kind, namespace, short = self._ids[name].split("/")
+        document = system_document(Key(kind, namespace, short), at_ms, views, self._places[name], ready=False)
+        ready = document.leader is not None if is_led else all(view.reachable for view in views.values())
+        return msgspec.structs.replace(document, ready=ready)
+
+
+def _manifest(record: RunRecord, name: str) -> dict[str, Any]:
+    return {
+        "kind": record.kinds_of_systems.get(name, ""),
+        "metadata": {"name": name.rpartition("/")[2]},
+        "spec": record.settings_of(name),
+    }
+
+
+def _after(view: MemberView, event: RunEvent, is_led: bool) -> MemberView:
+    """What is known of a member once it has told this. Events say what changes, not all that is so."""
+    status = view.status
+    if status is None or event.type == "Started":
+        status = MemberStatus(system="", member=view.name, ready=not is_led)
+    role, leader = event.role or status.role, status.leader
+    if event.type == "RoleChanged":
+        leader = event.leader
+    elif event.type == "LeaderLost":
+        leader = None
+    elif event.type == "LeaderKnown":
+        leader, role = event.leader, role or "follower"
+    elif is_election(event):
+        leader, role = event.leader or view.name, role or "leader"
+    term = status.term if event.term is None else max(event.term, status.term or 0)
+    ready = leader is not None if is_led else True
+    status = msgspec.structs.replace(status, role=role, leader=leader, term=term, ready=ready)
+    return MemberView(view.name, True, status)

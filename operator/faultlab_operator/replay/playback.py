@@ -1,0 +1,300 @@
+"""A past run as the documents that browsers got while it went on, from its kept files alone.
+
+A child of the operator, whose loop must not wait: `python -m faultlab_operator.replay.playback DIR`
+writes a `Replay` to its output. Exits 2 with a message where the directory is not a run's.
+"""
+
+import re
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+
+from faultlab.contract.observatory import (
+    Change,
+    CheckResult,
+    Edge,
+    Fault,
+    Lab,
+    Load,
+    Mark,
+    Onset,
+    PhaseSpan,
+    Replay,
+    Run,
+)
+from faultlab.contract.run import FaultRecord, VerdictDocument
+from faultlab.history.events import HistoryError, read_events
+from faultlab_operator.core import Key
+from faultlab_operator.http.observatory.clashes import clash_of, missing_ends
+from faultlab_operator.loads.pod import load_pod_name
+from faultlab_operator.replay.members import Members
+from faultlab_operator.replay.operations import ticks
+from faultlab_operator.replay.proofs import proofs_of, read_verdict
+from faultlab_operator.replay.view_model import (
+    expectation,
+    id_of,
+    makes_of,
+    meanings,
+    parsed_fault,
+    unix_ms,
+)
+from faultlab_operator.runs.errors import RecordError
+from faultlab_operator.runs.record import (
+    ARTIFACTS,
+    HISTORY_FILE,
+    RunRecord,
+    read_record,
+    read_run_events,
+)
+from faultlab_operator.scenario.manifests import fault_name
+from faultlab_operator.systems import SYSTEMS
+
+LONGEST_HISTORY: Final = 256 * 1024**2
+"""Bytes; of a longer one there are no ticks, which a mark says."""
+
+
+class Recorded:
+    """What the run's directory has."""
+
+    def __init__(self, directory: Path) -> None:
+        """Raises RecordError where it is not a run's."""
+        self.directory = directory
+        self.record: RunRecord = read_record(directory)
+        events = read_run_events(directory)
+        over = next((each.wall_time for each in events if each.subject == "Done"), "9")
+        # What members say while they are taken down is not of the run.
+        self.events = [event for event in events if event.wall_time <= over]
+        self.began_ms = unix_ms(self.record.started_at) or 0
+        self.verdict = read_verdict(directory)
+
+    def system_id(self, name: str) -> str:
+        """Of a system as `RunRecord.members` calls it."""
+        kind = self.record.kinds_of_systems.get(name, "")
+        return id_of(Key(kind, self.record.namespace, name.rpartition("/")[2]))
+
+
+def replay(directory: Path, verdict: VerdictDocument | None = None) -> Replay:
+    """`verdict`: one that the directory does not have yet. Raises RecordError where it is not a run's."""
+    run = Recorded(directory)
+    run.verdict = verdict or run.verdict
+    marks = list(_marks(run))
+    changes: list[Change] = [
+        *_runs(run),
+        *Members(run.record, run.system_id).changes(run.events),
+        *_loads(run),
+        *(change for fault in run.record.faults for change in _fault(run, fault)),
+        *marks,
+        *_lies(run),
+        *_ticks(run, marks),
+    ]
+    lab = Lab(run.began_ms, run.record.world)
+    return Replay((lab, *_last_of_each(sorted(changes, key=lambda change: change.at_ms))))
+
+
+def _last_of_each(changes: list[Change]) -> Iterator[Change]:
+    """Of what became another several times in one millisecond, the last."""
+    last: dict[tuple[object, ...], int] = {}
+    for number, each in enumerate(changes):
+        last[type(each), each.at_ms, getattr(each, "id", number)] = number
+    for number in sorted(last.values()):
+        yield changes[number]
+
+
+def _runs(run: Recorded) -> Iterator[Run]:
+    record, verdict = run.record, run.verdict
+    spans = tuple(
+        PhaseSpan(each.name, unix_ms(each.started_at) or 0, unix_ms(each.ended_at)) for each in record.phases
+    )
+    expect = record.spec.get("expect") or ()
+    document = Run(
+        at_ms=run.began_ms,
+        id=run.directory.name,
+        namespace=record.namespace,
+        name=record.scenario,
+        phase="Pending",
+        title=record.spec.get("title") or "",
+        began_ms=run.began_ms,
+        expects=tuple(map(expectation, expect)),
+        meanings=meanings(expect, () if verdict is None else (each.name for each in verdict.checks)),
+        systems=tuple(run.system_id(name) for name in record.members),
+        files={name: path.stat().st_size for name in ARTIFACTS if (path := run.directory / name).exists()},
+    )
+    for number, span in enumerate(spans):
+        so_far = (*spans[:number], msgspec.structs.replace(span, ended_ms=None))
+        yield msgspec.structs.replace(document, at_ms=span.began_ms, phase=span.name, phases=so_far)
+    if verdict is not None:
+        ended_ms = _ended_ms(run, verdict, spans)
+        last = tuple(msgspec.structs.replace(each, ended_ms=each.ended_ms or ended_ms) for each in spans)
+        yield msgspec.structs.replace(
+            document,
+            at_ms=ended_ms,
+            phase="Done",
+            phases=last,
+            ended_ms=ended_ms,
+            verdict=verdict.verdict,
+            reasons=verdict.reasons,
+            checks=tuple(CheckResult(each.name, each.result, each.message) for each in verdict.checks),
+            story=verdict.story,
+            headline=verdict.headline,
+        )
+
+
+def _ended_ms(run: Recorded, verdict: VerdictDocument, spans: Sequence[PhaseSpan]) -> int:
+    """When there was a verdict. One that was given again, days later, ended nothing; nor did that of a
+    simulation, which is given in our time."""
+    last_ms = max([run.began_ms, *(each.ended_ms or each.began_ms for each in spans)])
+    told_ms = unix_ms(verdict.ended_at) or 0
+    judged_within_ms = 2000 * run.record.check_deadline_s
+    return told_ms if last_ms <= told_ms <= last_ms + judged_within_ms else last_ms
+
+
+def _load_id(run: Recorded) -> str:
+    spec = run.record.spec.get("load")
+    if spec:
+        return id_of(Key("LoadTest", run.record.namespace, spec["system"]["name"]))
+    system = _writers(run)[1] or run.record.scenario
+    return id_of(Key("Clients", run.record.namespace, system.rpartition("/")[2]))
+
+
+def _loads(run: Recorded) -> Iterator[Load]:
+    record = run.record
+    since_ms = unix_ms(record.load_started_at)
+    if since_ms is None:
+        return
+    spec: dict[str, Any] = record.spec.get("load") or {}
+    if spec:
+        pods: tuple[str, ...] = (load_pod_name(spec["system"]["name"]),)
+        system: str | None = run.system_id(record.under_load)
+    else:
+        pods, system = _writers(run)
+    load = Load(since_ms, _load_id(run), system, pods, "running", spec.get("users") or 0)
+    yield load
+    for phase, said in (("FinalRead", "finishing"), ("Check", "finished")):
+        for each in record.phases:
+            if each.name == phase:
+                yield msgspec.structs.replace(load, at_ms=unix_ms(each.started_at) or 0, phase=said)
+
+
+def _writers(run: Recorded) -> tuple[tuple[str, ...], str | None]:
+    """Who wrote the history where there was no load, and of which system."""
+    for name in run.record.members:
+        kind = run.record.kinds_of_systems.get(name, "")
+        histories = SYSTEMS[kind].histories if kind in SYSTEMS else None
+        if histories is not None:
+            short = name.rpartition("/")[2]
+            manifest = {"kind": kind, "metadata": {"name": short}, "spec": run.record.settings_of(name)}
+            return histories(manifest), run.system_id(name)
+    return (), None
+
+
+def _fault(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
+    """A document for each step of its life."""
+    record = run.record
+    index = next(
+        (i for i in range(len(record.spec["timeline"])) if fault_name(record.scenario, i) == fault.name), None
+    )
+    spec = {} if index is None else record.spec["timeline"][index]["fault"]["spec"]
+    manifest = {"kind": fault.kind, "metadata": {"name": fault.name, "namespace": "-"}, "spec": spec}
+    parsed = parsed_fault(manifest)
+    # Records name only those that a cut has on its side; of other faults the sentence does.
+    words = re.split(r"[\s,;:()]+", fault.does)
+    touched = [
+        (name, member) for name in record.members for member in record.members[name] if member in words
+    ]
+    onsets = tuple(Onset(member, unix_ms(at) or 0) for member, at in fault.onsets.items())
+    document = Fault(
+        at_ms=run.began_ms,
+        id=id_of(Key(fault.kind, record.namespace, fault.name)),
+        kind=fault.kind,
+        phase="refused",
+        does=fault.does,
+        system=run.system_id(touched[0][0] if touched else record.under_load),
+        members=fault.cut_off or tuple(member for _, member in touched),
+        makes=None if parsed is None else makes_of(parsed),
+        edges=tuple(Edge(each.source, each.target, "cut") for each in fault.cut_edges),
+        run=run.directory.name,
+        message=fault.message,
+        onsets=onsets if fault.when else None,
+    )
+    began_ms, injected_ms = unix_ms(fault.onset), unix_ms(fault.injected_at) or 0
+    if began_ms is None:
+        yield document
+        return
+    ends_ms = None if parsed is None else injected_ms + round(parsed.spec.lasts.ms)
+    steps: dict[str, Any] = {"began_ms": began_ms, "ends_ms": ends_ms, "phase": "standing"}
+    yield msgspec.structs.replace(document, at_ms=began_ms, **steps)
+    for field, said, phase in (
+        ("observed_ms", fault.observed_at, "standing"),
+        ("ended_ms", fault.healed_at, "healing"),
+        ("verified_ms", fault.heal_verified_at, "over"),
+    ):
+        at_ms = unix_ms(said)
+        if at_ms is not None:
+            steps |= {field: at_ms, "phase": phase}
+            yield msgspec.structs.replace(document, at_ms=max(at_ms, began_ms), **steps)
+
+
+def _marks(run: Recorded) -> Iterator[Mark]:
+    """What members told, and what the run and its load had to say beside their phases."""
+    home = {member: run.system_id(name) for name, members in run.record.members.items() for member in members}
+    for event in run.events:
+        if event.weight == "checkpoint" or event.source == "fault" or event.type == "PhaseChanged":
+            continue
+        subject, is_member = event.subject or "", event.source == "member"
+        about = _load_id(run) if event.source == "load" else run.directory.name
+        yield Mark(
+            at_ms=unix_ms(event.wall_time) or 0,
+            event=event.type,
+            message=event.message,
+            weight=event.weight or "news",
+            of=home.get(subject) if is_member else about,
+            member=subject if is_member else None,
+            term=event.term,
+            leader=event.leader,
+            clash=clash_of(event.type, event.detail),
+        )
+
+
+def _lies(run: Recorded) -> Iterator[Mark]:
+    """The moments at which clients were told what cannot be."""
+    since_ms = unix_ms(run.record.load_started_at)
+    if run.verdict is None or since_ms is None:
+        return
+    for proof in proofs_of(run.verdict.checks, since_ms):
+        for one in proof.operations:
+            if one.id == proof.misfit and one.to_ms is not None:
+                said = f"client {one.client} {one.did} on {proof.key or 'the key'}, which cannot be true"
+                yield Mark(round(one.to_ms), "WrongAnswer", said, "alarm", _load_id(run), one.member)
+
+
+def _ticks(run: Recorded, marks: Sequence[Mark]) -> Iterator[Change]:
+    path, since_ms = run.directory / HISTORY_FILE, unix_ms(run.record.load_started_at)
+    if since_ms is None or not path.exists():
+        return
+    load = _load_id(run)
+    if path.stat().st_size > LONGEST_HISTORY:
+        said = f"the history is longer than {LONGEST_HISTORY // 1024**2} MiB: throughput is not shown"
+        yield Mark(since_ms, "HistoryTooLong", said, "news", load)
+        return
+    try:
+        yield from ticks(path, since_ms, load, _writers(run)[1])
+        yield from missing_ends(marks, read_events(path), since_ms)
+    except HistoryError as error:
+        yield Mark(since_ms, "HistoryDamaged", f"throughput is shown only in part: {error}", "news", load)
+
+
+def main() -> int:
+    try:
+        found = replay(Path(sys.argv[1]))
+    except RecordError as error:
+        print(error, file=sys.stderr)
+        return 2
+    sys.stdout.buffer.write(msgspec.json.encode(found))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,230 @@
+"""Why a past run's checks failed, from its verdict: guilty operations, and what the key may have held.
+
+Pure, but for reading the files.
+"""
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+
+from faultlab.checker import MODELS
+from faultlab.checker.possible import Course, course
+from faultlab.checker.values import in_json
+from faultlab.contract.locks import OVERLAP, STALE_WRITE, owner_of
+from faultlab.contract.observatory import Mark
+from faultlab.contract.proofs import Guilty, Held, Proof, Proofs
+from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab.history.operations import Operation
+from faultlab_operator.judge.formatting import duration
+from faultlab_operator.judge.linearizability import MODEL, STALE_MODEL
+from faultlab_operator.replay.view_model import unix_ms
+from faultlab_operator.runs.record import VERDICT_FILE, read_record
+from faultlab_operator.runs.times import NS_PER_MS
+
+MOST_DRAWN: Final = 40
+"""Operations or events of one proof; more cannot be told apart."""
+EXAMPLES: Final = 5
+"""Of writes that are gone: each is a proof by itself."""
+LONGEST_VALUE: Final = 24
+_MODELS: Final = {"linearizable": MODEL, "promisedReads": STALE_MODEL}
+"""By the check's name; other checks are called as their model."""
+_CONTRADICTION: Final = "Members reported things that cannot both be true."
+_REPORTED: Final = {
+    OVERLAP: "The guard saw a client enter while another was inside with a valid lease.",
+    STALE_WRITE: "The guard accepted a write from an earlier holder after a later one had entered.",
+}
+
+
+def proofs(directory: Path) -> Proofs:
+    """Of the run that is kept there; none without a verdict. Raises RecordError where it is no run's."""
+    verdict = read_verdict(directory)
+    if verdict is None:
+        return Proofs()
+    return Proofs(tuple(proofs_of(verdict.checks, unix_ms(read_record(directory).load_started_at) or 0)))
+
+
+def read_verdict(directory: Path) -> VerdictDocument | None:
+    """None where there is none that can be read."""
+    try:
+        return msgspec.json.decode((directory / VERDICT_FILE).read_bytes(), type=VerdictDocument)
+    except (FileNotFoundError, msgspec.DecodeError):
+        return None
+
+
+def proofs_of(checks: Sequence[CheckRecord], since_ms: int) -> Iterator[Proof]:
+    """`since_ms`: when the history's time is 0."""
+    for check in checks:
+        found = check.evidence
+        if not isinstance(found, Mapping):
+            continue
+        if found.get("holders"):
+            yield _two_holders(check, found, since_ms)
+            continue
+        if found.get("window"):
+            yield _window(check, found, since_ms)
+        if found.get("stale"):
+            yield _stale(check, found["stale"], found["count"], since_ms)
+        if found.get("gone"):
+            yield _gone(check, found["gone"], found["count"], since_ms)
+        if found.get("events"):
+            why = _REPORTED.get(found["events"][0]["type"], _CONTRADICTION)
+            yield Proof(check.name, why, events=tuple(map(_mark, found["events"][:MOST_DRAWN])))
+
+
+def _two_holders(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof:
+    holders, bars = found["holders"], []
+    for number, hold in enumerate(holders):
+        pod, client = owner_of(hold["hold"])
+        did = "held the lock until its lease ran out" if hold["expired"] else "held the lock"
+        span = _ms(hold["startNs"], since_ms), _ms(hold["endNs"], since_ms)
+        bars.append(Guilty(number, did, str(client), *span, changes=True, member=pod))
+    both_ns = min(hold["endNs"] for hold in holders) - holders[1]["startNs"]
+    why = (
+        f"{bars[1].member} got the lock {found['key']} while {bars[0].member} still held it under a valid "
+        f"lease. Both relied on it for {duration(both_ns)}."
+    )
+    return Proof(check.name, why, found["key"], tuple(bars), holds=True)
+
+
+def _window(check: CheckRecord, found: Mapping[str, Any], since_ms: int) -> Proof:
+    operations = sorted(map(_operation, found["window"]), key=lambda one: one.index)
+    model = MODELS.get(_MODELS.get(check.name, check.name))
+    known = course(model, operations, from_start=found.get("fromStart", True)) if model is not None else None
+    key = found.get("key")
+    return Proof(
+        check.name,
+        _why(key, known),
+        key,
+        tuple(_guilty(one, since_ms) for one in operations[:MOST_DRAWN]),
+        () if known is None else tuple(_held(known, since_ms)),
+        None if known is None else known.stuck.index,
+        max(len(operations) - MOST_DRAWN, 0),
+    )
+
+
+def _why(key: str | None, known: Course | None) -> str:
+    of = "the key" if key is None else f"the key {key}"
+    if known is None:
+        return (
+            f"These operations on {of} have no order in which every answer makes sense, although each may "
+            "have taken effect at any moment of its bar."
+        )
+    who = f"Client {known.stuck.process} {_did(known.stuck)}"
+    if not known.stretches:
+        return f"{who} on {of}, which nobody had begun to write by then."
+    values = [_plain(state) for state in known.stretches[-1].states]
+    could = values[0] if len(values) == 1 else f"{', '.join(values[:-1])} or {values[-1]}"
+    return (
+        f"{who}, but by then {of} could only be {could}. The store gave an answer that cannot be true: these "
+        "operations have no order that explains it."
+    )
+
+
+def _held(known: Course, since_ms: int) -> Iterator[Held]:
+    for stretch in known.stretches:
+        values = tuple(map(_plain, stretch.states))
+        yield Held(_ms(stretch.start, since_ms), _ms(stretch.end, since_ms), values)
+
+
+def _plain(state: str) -> str:
+    """A state as the model shows it, in the words that operations are told in."""
+    try:
+        value = json.loads(state)
+    except ValueError:
+        return state
+    return "nothing" if value is None else _short(value)
+
+
+def _stale(check: CheckRecord, reads: Sequence[Mapping[str, Any]], count: int, since_ms: int) -> Proof:
+    read = _operation(reads[0])
+    newer = _operation(reads[0]["newer"])
+    why = (
+        f"A client {_did(read)} on the key {read.key}. Before it asked, another had been told that it "
+        f"{_did(newer)} there: the answer was out of date."
+    )
+    both = tuple(_guilty(one, since_ms) for one in (newer, read))
+    return Proof(check.name, why, read.key, both, misfit=read.index, others=count - 1)
+
+
+def _gone(check: CheckRecord, writes: Sequence[Mapping[str, Any]], count: int, since_ms: int) -> Proof:
+    why = (
+        "Clients were told that these writes had succeeded. In the end their keys show neither them nor "
+        "anything newer."
+    )
+    shown = tuple(_guilty(_operation(write), since_ms, with_key=True) for write in writes[:EXAMPLES])
+    return Proof(check.name, why, operations=shown, others=count - len(shown))
+
+
+def _operation(found: Mapping[str, Any]) -> Operation:
+    """From what `linearizability.in_full` has made of it."""
+    return Operation(
+        found["index"],
+        found["process"],
+        found["f"],
+        found.get("key"),
+        found.get("value"),
+        found.get("result"),
+        found["outcome"],
+        int(found["startNs"]),
+        None if found.get("endNs") is None else int(found["endNs"]),
+        error=found.get("error"),
+        last_member=found.get("member"),
+        term=found.get("term"),
+    )
+
+
+def _guilty(one: Operation, since_ms: int, *, with_key: bool = False) -> Guilty:
+    return Guilty(
+        one.index,
+        f"{_did(one)} ({one.key})" if with_key else _did(one),
+        str(one.process),
+        _ms(one.start, since_ms),
+        None if one.end is None else _ms(one.end, since_ms),
+        one.is_write,
+        one.last_member,
+        one.term,
+    )
+
+
+def _did(one: Operation) -> str:
+    value, result = _short(one.value), _short(one.result)
+    if one.f in ("read", "get"):
+        return "read nothing" if one.result is None else f"read {result}"
+    if one.f == "cas" and isinstance(one.value, list) and len(one.value) == 2:
+        return f"changed {_short(one.value[0])} to {_short(one.value[1])}"
+    if one.f == "incr":
+        return "counted up" if one.result is None else f"counted up to {result}"
+    said = {
+        "write": f"wrote {value}",
+        "put": f"wrote {value}",
+        # Lists show as one text, in which each value has its end in it.
+        "append": f"added {value.rstrip(',')} at the end",
+        "propose": f"proposed {value}" + ("" if one.result is None else f" and was told {result}"),
+        "acquire": "took the lock",
+        "release": "gave the lock back",
+    }
+    return said.get(one.f) or f"did {one.f} {value}"
+
+
+def _short(value: Any) -> str:
+    """The end says how far a list had come."""
+    text = value if isinstance(value, str) else in_json(value)
+    return text if len(text) <= LONGEST_VALUE else f"…{text[1 - LONGEST_VALUE :]}"
+
+
+def _ms(time_ns: int, since_ms: int) -> float:
+    return round(since_ms + time_ns / NS_PER_MS, 3)
+
+
+def _mark(event: Mapping[str, Any]) -> Mark:
+    return Mark(
+        unix_ms(event["wallTime"]) or 0,
+        event["type"],
+        event["message"],
+        "alarm",
+        member=event.get("subject"),
+        term=event.get("term"),
+    )

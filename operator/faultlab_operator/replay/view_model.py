@@ -1,0 +1,118 @@
+"""What live views and replays make alike: documents of members, faults and expectations. Pure."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from pydantic import ValidationError
+
+from faultlab.contract.observatory import Member, System
+from faultlab.contract.run import MemberView, who_leads
+from faultlab_operator.core import Key
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.faults.resource import FaultResource
+from faultlab_operator.http.observatory.keys import WAYS
+from faultlab_operator.judge.expectations import meaning_of
+from faultlab_operator.runs.times import NS_PER_MS, wall_ns
+from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.contract import Place
+
+
+def unix_ms(text: str | None) -> int | None:
+    """Of an RFC 3339 time."""
+    return wall_ns(text) // NS_PER_MS if text else None
+
+
+def id_of(key: Key) -> str:
+    return "/".join(key)
+
+
+def system_document(
+    key: Key,
+    at_ms: int,
+    views: Mapping[str, MemberView],
+    places: Mapping[str, Place],
+    *,
+    ready: bool,
+    message: str = "",
+    keys: bool = False,
+) -> System:
+    terms = [view.status.term for view in views.values() if view.status is not None and view.status.term]
+    return System(
+        at_ms=at_ms,
+        id=id_of(key),
+        kind=key.kind,
+        namespace=key.namespace,
+        name=key.name,
+        ready=ready,
+        leader=who_leads(views),
+        term=max(terms, default=None),
+        members=tuple(_member(view, places.get(name)) for name, view in views.items()),
+        message="" if ready else message,
+        keys=keys,
+    )
+
+
+def _member(view: MemberView, place: Place | None) -> Member:
+    status = view.status
+    role, part = (None, None) if place is None else (place.role, place.part)
+    if status is None:
+        return Member(view.name, view.reachable, place=role, part=part)
+    return Member(
+        view.name,
+        view.reachable,
+        status.ready,
+        status.role,
+        status.term,
+        status.leader,
+        role,
+        part,
+        status.version or None,
+    )
+
+
+def places_of(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
+    """By member; empty where the manifest is not what its kind takes."""
+    try:
+        return SYSTEMS[manifest["kind"]].places(manifest)
+    except (ValidationError, KeyError):
+        return {}
+
+
+def speaks_of(manifest: Mapping[str, Any]) -> str | None:
+    """What clients speak with a system that keeps keys; None where it keeps none, or nobody serves yet."""
+    system = SYSTEMS[manifest["kind"]]
+    try:
+        parsed = system.resource.parse(manifest)
+    except ValidationError:
+        return None
+    speaks = system.speaks(parsed)
+    return speaks if speaks in WAYS and system.doors(parsed) else None
+
+
+def parsed_fault(manifest: Mapping[str, Any]) -> FaultResource | None:
+    """None where the manifest is not what its kind takes."""
+    try:
+        fault: FaultResource = FAULTS[manifest["kind"]].resource.parse(manifest)
+    except (ValidationError, KeyError):
+        return None
+    return fault
+
+
+def makes_of(fault: FaultResource) -> str | None:
+    """See `FaultKind.makes`."""
+    makes: str | None = FAULTS[fault.kind_name].makes(fault)
+    return makes
+
+
+def meanings(expect: Sequence[Mapping[str, Any]], checks: Iterable[str]) -> dict[str, str]:
+    """See `Run.meanings`."""
+    asked = {expectation(each): each.get("check") or "" for each in expect}
+    return {said: meaning_of(name) for said, name in {**asked, **{name: name for name in checks}}.items()}
+
+
+def expectation(each: Mapping[str, Any]) -> str:
+    """One entry of a scenario's `expect` in a line."""
+    what = each.get("check") or f"anomaly {each.get('anomaly')}"
+    of = f" of {each['of']}" if each.get("of") else ""
+    bound = f" at most {each['atMost']}" if each.get("atMost") else ""
+    return f"{what}{of}{bound}"

@@ -1,0 +1,39 @@
+"""How to have the same run again: the manifest as it ran, the command, and who took part."""
+
+from typing import Any, Final
+
+import yaml
+
+from faultlab.contract.run import SIMULATION, VerdictDocument
+from faultlab_operator.resources.base import API_VERSION
+
+MAX_LETTERS: Final = 200_000
+"""Of the manifest; a server's own configuration within it may be long."""
+
+OPTIONS: Final = {"embedded": "", SIMULATION: " --world simulation"}
+"""Of `faultlab run`, by the run's world; others are clusters."""
+
+
+def command(verdict: VerdictDocument) -> str:
+    """For whoever has saved the manifest under the scenario's name."""
+    where = OPTIONS.get(verdict.world, " --world kubernetes")
+    return f"faultlab run {verdict.scenario}.yaml -n {verdict.namespace}{where}"
+
+
+def manifest(verdict: VerdictDocument) -> dict[str, Any]:
+    """The Scenario with all defaults, and the seed that chance had."""
+    spec = {**(verdict.settings or {}), "seed": verdict.seed}
+    return {
+        "apiVersion": API_VERSION,
+        "kind": "Scenario",
+        "metadata": {"name": verdict.scenario},
+        "spec": spec,
+    }
+
+
+def manifest_text(verdict: VerdictDocument) -> str:
+    """As YAML; of a very long one the beginning, and where the rest is."""
+    text: str = yaml.safe_dump(manifest(verdict), sort_keys=False, allow_unicode=True, width=100)
+    if len(text) <= MAX_LETTERS:
+        return text
+    return f"{text[:MAX_LETTERS]}\n# ... too long for this page: `settings` of verdict.json has all of it\n"

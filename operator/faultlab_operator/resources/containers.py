@@ -1,0 +1,50 @@
+"""What the specs of several resources say of the containers that are made for them."""
+
+from typing import Annotated
+
+from pydantic import Field
+
+from faultlab_operator.resources.base import Model, worded
+from faultlab_operator.resources.quantity import Quantity
+
+_PART = "[a-z0-9]+([._-]+[a-z0-9]+)*"
+_IMAGE = (
+    rf"^([a-zA-Z0-9.-]+(:[0-9]+)?/)?{_PART}(/{_PART})*"
+    r"(:[A-Za-z0-9_][A-Za-z0-9._-]{0,127})?(@sha256:[a-f0-9]{64})?$"
+)
+
+Image = Annotated[
+    str,
+    worded(
+        _IMAGE, "write an image as REPOSITORY:TAG or REPOSITORY@sha256:DIGEST: faultlab/faultlab:0.1.0", 512
+    ),
+]
+"""A container image's name; Kubernetes itself takes almost anything here and fails at the pull."""
+
+
+SecretName = Annotated[
+    str,
+    worded(
+        r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$",
+        "write the name of a Secret in this namespace, such as demo-users",
+        253,
+    ),
+]
+
+
+class ResourceList(Model):
+    """Amounts of what a container uses."""
+
+    cpu: Quantity | None = None
+    memory: Quantity | None = None
+
+
+class Resources(Model):
+    """Requests and limits of one container, as in a pod's spec."""
+
+    requests: ResourceList = Field(
+        default_factory=lambda: ResourceList(cpu="50m", memory="64Mi"), description="What is set aside."
+    )
+    limits: ResourceList = Field(
+        default_factory=lambda: ResourceList(memory="256Mi"), description="The container's limits."
+    )

@@ -1,0 +1,80 @@
+"""What the resources of small systems have in common: members with roles, each a pod."""
+
+from typing import ClassVar, Final
+
+from pydantic import Field
+
+from faultlab_operator.resources.base import (
+    AGE,
+    NOT_A_LOADS_NAME,
+    Column,
+    Model,
+    Resource,
+    Rule,
+    ShownName,
+    Status,
+    Text,
+    system_name_rules,
+)
+from faultlab_operator.resources.containers import Image, Resources
+
+MOST_MEMBERS: Final = 32
+
+
+class GroupSpec(Model):
+    """A group is immutable: to change it, delete it and apply another."""
+
+    image: Image | None = Field(
+        default=None, description="The members' image; the operator's own default when left out."
+    )
+    resources: Resources = Field(default_factory=Resources)
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "self == oldSelf",
+            "what members have agreed on rests on who they are: delete this resource and apply it again",
+            transition=True,
+        ),
+    )
+
+
+class Member(Model):
+    """One member as the operator last saw it."""
+
+    name: ShownName
+    role: str | None = Field(default=None, max_length=32)
+    reachable: bool = Field(description="Whether the operator reached its admin port at the last poll.")
+    ready: bool = Field(default=False, description="It serves clients, as far as it can tell.")
+    term: int | None = Field(default=None, ge=0)
+    leader: str | None = Field(default=None, max_length=63, description="Whom it follows.")
+    latest: Text = Field(default="", description="The last thing that it reported.")
+
+
+class GroupStatus(Status):
+    """What the operator sees of a group."""
+
+    ready_members: str | None = Field(
+        default=None, max_length=16, description="As `kubectl get` shows it: 8/8."
+    )
+    leader: str | None = Field(default=None, max_length=63)
+    term: int | None = Field(default=None, ge=0)
+    members: list[Member] = Field(default_factory=list, max_length=MOST_MEMBERS)
+
+
+class Group(Resource):
+    """A resource whose members `children/group_reconciler.py` makes."""
+
+    columns: ClassVar[tuple[Column, ...]] = (
+        Column("Ready", '.status.conditions[?(@.type=="Ready")].status', description="Whether it serves."),
+        Column("Leader", ".status.leader", description="The member that leads."),
+        Column("Members", ".status.readyMembers", description="Ready members of those wanted."),
+        Column("Message", '.status.conditions[?(@.type=="Ready")].message', wide=True),
+        AGE,
+    )
+    root_rules: ClassVar[tuple[Rule, ...]] = (
+        *system_name_rules(48),
+        NOT_A_LOADS_NAME,
+    )
+
+    spec: GroupSpec = Field(default_factory=GroupSpec)
+    status: GroupStatus = Field(default_factory=GroupStatus)

@@ -1,0 +1,40 @@
+"""What a scenario leaves behind, and how it goes: its load and its systems, and with them all they own."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from faultlab_operator.core import Key
+from faultlab_operator.errors import NotFound
+from faultlab_operator.scenario.manifests import load_name, own_systems
+from faultlab_operator.scenario.ownership import whose
+from faultlab_operator.scenario.raw.manifests import is_plain
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.services import Services
+
+
+async def _find(services: Services, key: Key) -> Mapping[str, Any] | None:
+    """Kubernetes' own kinds are not all in the cache."""
+    if not is_plain(key.kind):
+        return services.cache.get(*key)
+    try:
+        return await services.kube.get(*key)
+    except NotFound:
+        return None
+
+
+async def clean_up(services: Services, scenario: Scenario) -> bool:
+    """Deletes the load and the systems that are this scenario's; whether there were any. Its guests stay.
+
+    Load first, so that it does not see its system go. Members' volumes go with their StatefulSet, by its
+    retention policy. Raises KubeError.
+    """
+    namespace = scenario.metadata.namespace
+    names = [("LoadTest", load_name(scenario))]
+    names += [(key.kind, key.name) for key in own_systems(scenario)]
+    found = False
+    for kind, name in names:
+        obj = await _find(services, Key(kind, namespace, name))
+        if obj is not None and whose(obj, scenario, services.cache) == "ours":
+            found = True
+            await services.kube.delete(kind, namespace, name, uid=obj["metadata"]["uid"])
+    return found

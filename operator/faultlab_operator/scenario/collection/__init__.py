@@ -1,0 +1,1 @@
+"""Collects a running scenario's events, histories and Locust reports."""

@@ -1,0 +1,85 @@
+"""What the members of a run's systems say, from the moment at which it is of this run into its record."""
+
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from faultlab.contract.member import MemberEvent
+from faultlab_operator.core import Key, rfc3339
+from faultlab_operator.members import present
+from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.runs.times import wall_ns
+from faultlab_operator.scenario.manifests import guests, own_systems, systems_of
+from faultlab_operator.scenario.ownership import whose
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.services import Services
+
+_SAID_OF_ANY: Final = frozenset({"conditions", "observedGeneration"})
+_BEFORE_FAULTS: Final = (None, "Pending", "Deploy", "Healthy", "WarmUp")
+
+
+class Listening:
+    """One run's. Close it when the run is over."""
+
+    def __init__(self, services: Services, recorder: Recorder) -> None:
+        self.found: dict[Key, Mapping[str, Any]] = {}
+        """The systems as they were last seen."""
+        self.heard: dict[Key, set[str]] = {}
+        """Who has said anything, by system."""
+        self._services = services
+        self._recorder = recorder
+        self._unsubscribe: dict[Key, Callable[[], None]] = {}
+        self._lost_before: dict[Key, int] = {}
+        self._introduced: set[tuple[Key, str]] = set()
+
+    def look(self, scenario: Scenario) -> None:
+        """Records the members' events of every system that is this run's own by now, or its guest.
+
+        Before that an earlier one of its name may still be followed, whose elections would be held against
+        this run. The system's reconciler forgets that one before it says more of its own than that it is not
+        ready.
+        """
+        cache = self._services.cache
+        own = own_systems(scenario)
+        for key in systems_of(scenario):
+            obj = cache.get(*key)
+            if obj is None or (key in own and whose(obj, scenario, cache) != "ours"):
+                continue
+            self.found[key] = obj
+            status = obj.get("status") or {}
+            begun = any(said for name, said in status.items() if name not in _SAID_OF_ANY)
+            if key not in self._unsubscribe and (begun or key not in own):
+                self._subscribe(key, scenario, guest=key not in own)
+        if scenario.status.phase in _BEFORE_FAULTS:
+            for key in guests(scenario):
+                self._introduce(key)
+
+    def lost_events(self) -> bool:
+        """Whether members said something in this run that the operator never got."""
+        hub = self._services.members
+        return any(hub.lost_events(key) > self._lost_before[key] for key in self._unsubscribe)
+
+    def close(self) -> None:
+        for unsubscribe in self._unsubscribe.values():
+            unsubscribe()
+
+    def _subscribe(self, system: Key, scenario: Scenario, *, guest: bool) -> None:
+        """Of a guest's past nothing is of this run."""
+        began = scenario.status.started_at or rfc3339(self._services.clock.now())
+        since_ns = wall_ns(began) if guest else 0
+
+        def hear(event: MemberEvent) -> None:
+            if not guest or wall_ns(event.wall_time) >= since_ns:
+                self.heard.setdefault(system, set()).add(event.member)
+                self._recorder.add_member_event(event)
+
+        hub = self._services.members
+        self._lost_before[system] = hub.lost_events(system) if guest else 0
+        self._unsubscribe[system] = hub.subscribe(system, hear)
+
+    def _introduce(self, guest: Key) -> None:
+        """Tells what each member is when the run begins, once that is known."""
+        for name, view in self._services.members.statuses(guest).items():
+            if view.status is not None and view.reachable and (guest, name) not in self._introduced:
+                self._introduced.add((guest, name))
+                for event in present(view.status, self._services.clock.now()):
+                    self._recorder.add_member_event(event)

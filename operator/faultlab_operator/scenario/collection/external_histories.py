@@ -1,0 +1,89 @@
+"""The members of a run's systems that write histories by themselves: all together they are the run's load."""
+
+import asyncio
+import contextlib
+from pathlib import Path
+from typing import Final
+
+from faultlab.contract.load import LoadStatus
+from faultlab.history.events import HistoryError
+from faultlab_operator.errors import MemberUnreachable, StorageError
+from faultlab_operator.members import LoadsHub
+from faultlab_operator.scenario.collection.history_merge import as_one, merge, placed
+from faultlab_operator.scenario.world import LoadSeen
+from faultlab_operator.services import Services
+
+_ENDED: Final = ("Succeeded", "Failed")
+
+
+def seen_by(hub: LoadsHub, namespace: str, pods: tuple[str, ...]) -> dict[str, LoadStatus | None]:
+    """What each writer last said."""
+    return {pod: hub.status(namespace, _name(pod)) for pod in pods}
+
+
+class Writers:
+    """One run's. Close it when the run is over."""
+
+    def __init__(self, services: Services, namespace: str) -> None:
+        self._services = services
+        self._namespace = namespace
+        self._hurry: dict[str, contextlib.ExitStack] = {}
+        self._ended: set[str] = set()
+
+    def look(self, pods: tuple[str, ...]) -> LoadSeen:
+        """Follows the pods that run, and says what they are together."""
+        hub = self._services.loads
+        for pod in pods:
+            status = (self._services.cache.get("Pod", self._namespace, pod) or {}).get("status") or {}
+            if status.get("phase") in _ENDED:
+                self._ended.add(pod)
+            elif status.get("podIP"):
+                hub.follow(self._namespace, _name(pod), status["podIP"], tells=False)
+                if pod not in self._hurry:
+                    self._hurry[pod] = contextlib.ExitStack()
+                    self._hurry[pod].enter_context(hub.hurried(self._namespace, _name(pod)))
+        known = as_one(seen_by(hub, self._namespace, pods))
+        failed = f"{', '.join(sorted(self._ended))} ended, and the history with it" if self._ended else ""
+        return LoadSeen(exists=True, status=known, failed=failed)
+
+    async def finish(self) -> None:
+        """Has all of them come to an end. Raises MemberUnreachable."""
+        hub = self._services.loads
+        await asyncio.gather(*(hub.finish(self._namespace, _name(pod)) for pod in self._there))
+
+    @property
+    def _there(self) -> list[str]:
+        return [pod for pod in self._hurry if pod not in self._ended]
+
+    async def fetch(self, path: Path, *, longest: int, timeout_s: float) -> tuple[int, int]:
+        """Writes all histories into `path` as one; its size in bytes, and the wall time of its 0 in
+        nanoseconds. Raises as `LoadsHub.fetch_history`."""
+        if not self._there:
+            raise MemberUnreachable("nobody is left who has a history")
+        hub, each = self._services.loads, longest // max(1, len(self._there))
+        parts = {pod: path.with_name(f"{path.name}.{pod}") for pod in self._there}
+        try:
+            for pod, part in parts.items():
+                name = _name(pod)
+                await hub.fetch_history(self._namespace, name, part, longest=each, timeout_s=timeout_s)
+            statuses = seen_by(hub, self._namespace, tuple(parts))
+            place = placed({pod: status for pod, status in statuses.items() if status is not None})
+            try:
+                return await asyncio.to_thread(merge, parts, place, path), place.first_ns
+            except HistoryError as error:
+                raise MemberUnreachable(f"a history cannot be read: {error}") from error
+            except OSError as error:
+                raise StorageError.after(error, "the history could not be kept") from error
+        finally:
+            for part in parts.values():
+                part.unlink(missing_ok=True)
+
+    def close(self) -> None:
+        for pod, hurry in self._hurry.items():
+            hurry.close()
+            self._services.loads.forget(self._namespace, _name(pod))
+
+
+def _name(pod: str) -> str:
+    """At the hub, where no LoadTest can have it."""
+    return f"Pod/{pod}"

@@ -1,0 +1,115 @@
+"""Several histories that were written side by side, as one.
+
+CLOCK_MONOTONIC is one for all processes of a kernel, so where statuses show that they share it, events of
+different processes are in their true order. Else wall clocks place them, and each event says how uncertain
+that is. Pure, but for the files.
+"""
+
+import heapq
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import msgspec
+
+from faultlab.contract.load import LoadPhase, LoadStatus, LoadWindow
+from faultlab.history.events import Event, read_events, write_events
+from faultlab_operator.runs.times import NS_PER_MS, load_start_wall_ns, wall_ns
+
+ONE_KERNEL_NS: Final = 20 * NS_PER_MS
+"""By how much the boots of two processes' machines may seem to differ that are one: a process may be held up
+between its two looks at the clocks."""
+WALL_CLOCKS_NS: Final = 20 * NS_PER_MS
+"""By how much the wall clocks of a cluster's machines may differ; NTP keeps them closer."""
+
+
+class Placed(NamedTuple):
+    """Where each history's 0 is, in wall-clock nanoseconds."""
+
+    starts_ns: Mapping[str, int]
+    uncertainty_ns: int
+
+    @property
+    def first_ns(self) -> int:
+        """The 0 of all of them together."""
+        return min(self.starts_ns.values())
+
+
+def placed(statuses: Mapping[str, LoadStatus]) -> Placed:
+    """By what each writer says of its clocks; there must be one at least."""
+    boots_ns = [wall_ns(each.wall_time) - each.monotonic_ns for each in statuses.values()]
+    if max(boots_ns) - min(boots_ns) > ONE_KERNEL_NS:
+        return Placed({name: load_start_wall_ns(each) for name, each in statuses.items()}, WALL_CLOCKS_NS)
+    boot_ns = min(boots_ns)
+    return Placed({name: boot_ns + each.started_at_monotonic_ns for name, each in statuses.items()}, 0)
+
+
+def as_one(statuses: Mapping[str, LoadStatus | None]) -> LoadStatus | None:
+    """All writers as if they were one load: it runs once all do, and has finished when all have. None as long
+    as one has not answered yet."""
+    known = {name: each for name, each in statuses.items() if each is not None}
+    if len(known) < len(statuses) or not known:
+        return None
+    some = list(known.values())
+    first, windows = some[0], [each.window for each in some]
+    running_ns = [
+        each.monotonic_ns - each.running_since_monotonic_ns
+        for each in some
+        if each.running_since_monotonic_ns is not None
+    ]
+    return LoadStatus(
+        name=", ".join(known),
+        phase=_phase({each.phase for each in some}),
+        ok=sum(each.ok for each in some),
+        fail=sum(each.fail for each in some),
+        info=sum(each.info for each in some),
+        missed=sum(each.missed for each in some),
+        users=sum(each.users for each in some),
+        window=LoadWindow(
+            operations_per_second=sum(each.operations_per_second for each in windows),
+            writes_offered_per_second=sum(each.writes_offered_per_second for each in windows),
+            ok=sum(each.ok for each in windows),
+            fail=sum(each.fail for each in windows),
+            info=sum(each.info for each in windows),
+            p50_ms=max((each.p50_ms for each in windows if each.p50_ms is not None), default=None),
+            p99_ms=max((each.p99_ms for each in windows if each.p99_ms is not None), default=None),
+        ),
+        monotonic_ns=first.monotonic_ns,
+        wall_time=first.wall_time,
+        started_at_monotonic_ns=first.monotonic_ns - (wall_ns(first.wall_time) - placed(known).first_ns),
+        running_since_monotonic_ns=first.monotonic_ns - min(running_ns)
+        if len(running_ns) == len(some)
+        else None,
+        message="; ".join(each.message for each in some if each.message),
+        unread=sum(each.unread for each in some),
+    )
+
+
+def _phase(phases: set[LoadPhase]) -> LoadPhase:
+    if len(phases) == 1:
+        return phases.pop()
+    first: tuple[LoadPhase, ...] = ("failed", "starting", "stopped")
+    return next((phase for phase in first if phase in phases), "finishing")
+
+
+def merge(parts: Mapping[str, Path], place: Placed, path: Path) -> int:
+    """Writes one history of all, and says how many bytes it has; no two writers' processes have a number in
+    common. Raises HistoryError and OSError, and leaves `path` as it was."""
+    numbers: dict[tuple[str, int | str], int] = {}
+
+    def moved(name: str) -> Iterator[Event]:
+        later_ns = place.starts_ns[name] - place.first_ns
+        for event in read_events(parts[name]):
+            yield msgspec.structs.replace(
+                event,
+                process=numbers.setdefault((name, event.process), len(numbers)),
+                time=event.time + later_ns,
+                uncertainty_ns=event.uncertainty_ns + place.uncertainty_ns,
+            )
+
+    whole = path.with_name(f"{path.name}.whole")
+    try:
+        write_events(whole, heapq.merge(*map(moved, parts), key=lambda event: event.time))
+        return whole.replace(path).stat().st_size
+    finally:
+        whole.unlink(missing_ok=True)

@@ -1,0 +1,50 @@
+"""Keeps what Locust itself says of a run's load: for people who know its tables, and for other programs.
+
+Nothing rests on it, so a run goes on without what cannot be had.
+"""
+
+import asyncio
+import logging
+import re
+from pathlib import Path
+from typing import Final
+
+from faultlab_operator.errors import MemberUnreachable
+from faultlab_operator.members.loads import LoadsHub
+from faultlab_operator.runs.record import LOCUST_FILES, replace_file
+
+log = logging.getLogger(__name__)
+
+LONGEST: Final = 4 * 1024**2
+"""Bytes of one file; the page that Locust makes begins at about one million."""
+_ICONS: Final = re.compile(rb'<link rel="shortcut icon"[^>]*>')
+_NO_MEMORY: Final = b"""<head>
+    <script>
+      try { window.localStorage; } catch {
+        const value = { getItem: () => null, setItem() {}, removeItem() {} };
+        Object.defineProperty(window, "localStorage", { value });
+      }
+    </script>"""
+
+
+def alone(page: bytes) -> bytes:
+    """Locust's report as a file of its own.
+
+    It asks for icons that only Locust has, and wants to remember which colours somebody likes, which a page
+    without an origin may not.
+    """
+    return _ICONS.sub(b"", page).replace(b"<head>", _NO_MEMORY, 1)
+
+
+async def keep_locust_files(loads: LoadsHub, namespace: str, name: str, directory: Path) -> None:
+    """Writes each file that the load's page gives into the run's directory."""
+
+    async def keep(file: str, path: str) -> None:
+        try:
+            body = await loads.fetch_page(namespace, name, path, longest=LONGEST)
+            kept = alone(body) if file.endswith(".html") else body
+            await asyncio.to_thread(replace_file, directory / file, kept)
+        except (MemberUnreachable, OSError) as error:
+            log.info("the run goes without %s: %s", file, error)
+
+    await asyncio.gather(*(keep(file, path) for file, path in LOCUST_FILES.items()))

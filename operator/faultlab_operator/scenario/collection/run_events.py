@@ -1,0 +1,110 @@
+"""A run's own events: phases that began, faults that came and went, the load's start and end.
+
+Told from what is observed, not when something is done, so that an operator that starts again tells each
+once and with the time at which it happened.
+"""
+
+import json
+from datetime import timedelta
+from typing import Final
+
+from faultlab.contract.run import FaultRecord
+from faultlab_operator.judge.story.topology import describe_links
+from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.runs.times import parse_time
+from faultlab_operator.scenario.phases import Progress
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.spec_patches import changes_of
+from faultlab_operator.scenario.world import FaultSeen, Observation
+
+SLOW_TO_START: Final = timedelta(seconds=8)
+"""Who waits longer for a system wants to know what for."""
+
+
+def tell(
+    recorder: Recorder, scenario: Scenario, before: Progress, after: Progress, seen: Observation, now: str
+) -> None:
+    """Records what is new; `now` is the time of what has none of its own."""
+    for phase in after.phases:
+        recorder.add("scenario", "PhaseChanged", f"phase {phase.name}", phase.started_at, subject=phase.name)
+    status = seen.load.status
+    changes = status.changes if status is not None else ()
+    for change in changes:
+        recorder.add("load", "LoadChanged", change.message, change.wall_time, subject=scenario.metadata.name)
+    known_changes = {change.message for change in changes}
+    for reason in [each for each in after.reasons[len(before.reasons) :] if each not in known_changes]:
+        recorder.add("scenario", "NotCounting", reason, now, subject=scenario.metadata.name)
+    _tell_changes(recorder, scenario, seen, now)
+    for system, each in seen.systems.items():
+        if each.complaint:
+            recorder.tell_once("scenario", "Waiting", each.complaint, now, subject=str(system))
+        elif each.message and not each.ready and _waits_long(after, now):
+            said = f"still waiting for {system.name}: {each.message}"
+            recorder.tell_once("scenario", "NotReadyYet", said, now, subject=str(system))
+    for fault in seen.faults.values():
+        record_fault(recorder, fault, now)
+    if status is not None and status.phase != "starting":
+        known = {"running": "LoadStarted", "finishing": "LoadFinishing", "finished": "LoadFinished"}
+        if status.phase in known:
+            said = f"the load is {status.phase}: {status.ok} ok, {status.fail} failed, {status.info} unknown"
+            recorder.tell_once("load", known[status.phase], said, now, subject=status.name)
+    if seen.load.failed:
+        recorder.tell_once("load", "LoadFailed", seen.load.failed, now, subject=scenario.metadata.name)
+
+
+def _tell_changes(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> None:
+    for system, changes in changes_of(scenario.spec).items():
+        given = next((s.changed for key, s in seen.systems.items() if (key.kind, key.name) == system), 0)
+        for number, change in enumerate(changes[:given], 1):
+            what = json.dumps(change.spec.wire())
+            said = f"{system.name} is being changed: {what}"
+            recorder.tell_once(
+                "scenario", "SystemChanged", said, now, subject=f"{system.name}, change {number}"
+            )
+
+
+def _waits_long(progress: Progress, now: str) -> bool:
+    since = progress.started_at("Healthy")
+    return progress.phase == "Healthy" and since is not None and parse_time(now) - since > SLOW_TO_START
+
+
+def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
+    record = fault.record
+    does = f"drops {describe_links(record.cut_edges)}" if record.cut_edges else record.does
+    # A fault that waits for a write has no final onset until it has hit all its targets.
+    waiting = record.when and not (record.observed_at or record.healed_at)
+    for type_, moment, said in (
+        ("Selected", fault.selected_at, f"{record.name} is about to begin: it {does}"),
+        ("Injected", None if waiting else record.onset, f"{record.name} {does}"),
+        ("EffectObserved", record.observed_at, f"probes confirm that {record.name} has taken effect"),
+        ("Healed", record.healed_at, f"{record.name} healed"),
+        ("HealVerified", record.heal_verified_at, f"probes confirm that {record.name} has healed"),
+    ):
+        if moment is not None:
+            recorder.add("fault", type_, said, moment, subject=record.name, detail=_edges(type_, record))
+    _tell_impact(recorder, record, now)
+    if fault.interrupted:
+        recorder.tell_once("fault", "Interrupted", fault.interrupted, now, subject=record.name)
+    if fault.refused:
+        recorder.tell_once("fault", "Refused", fault.refused, now, subject=record.name)
+
+
+def _tell_impact(recorder: Recorder, record: FaultRecord, now: str) -> None:
+    if record.injected_at is not None and not record.cut_edges:
+        for member, onset in record.onsets.items():
+            said = f"{record.name} hits {member}"
+            recorder.add(
+                "fault", "MemberHit", said, onset, weight="detail", subject=record.name, detail=member
+            )
+    for pod, count in record.restarts.items():
+        for number in range(1, count + 1):
+            said = f"a container of {pod} was restarted during {record.name}"
+            recorder.tell_once(
+                "fault", "Restarted", said, now, subject=f"{record.name}, {pod}, restart {number}"
+            )
+
+
+def _edges(type_: str, record: FaultRecord) -> str | None:
+    if type_ != "Injected":
+        return None
+    return ", ".join(f"{edge.source}→{edge.target}" for edge in record.cut_edges) or None

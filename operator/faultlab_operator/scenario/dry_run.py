@@ -1,0 +1,106 @@
+"""Whether a scenario can be carried out as it is written, found out before anything of it is created.
+
+A Scenario holds the specs of other kinds, of which its own CRD knows little. So the API server is asked to
+take each resource that the run would create, by a dry run: what it says then is the refusal.
+"""
+
+import asyncio
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from pydantic import ValidationError
+
+from faultlab_operator.core import Cache, Key
+from faultlab_operator.errors import NotFound, Refused
+from faultlab_operator.faults.errors import Refusal
+from faultlab_operator.faults.scope import check_namespace
+from faultlab_operator.judge import expectations
+from faultlab_operator.scenario.manifests import (
+    everything,
+    fault_manifest,
+    guests,
+    own_systems,
+    system_manifest,
+    systems_of,
+)
+from faultlab_operator.scenario.ownership import whose
+from faultlab_operator.scenario.raw.manifests import is_plain, objections
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.spec_patches import changed_manifests
+from faultlab_operator.services import Services
+from faultlab_operator.systems import SYSTEMS
+
+
+async def refusals(services: Services, scenario: Scenario, seed: int) -> tuple[str, ...]:
+    """Why the scenario cannot run, a sentence for each thing that is wrong; empty if it can.
+
+    Raises KubeError where the API server could not be asked.
+    """
+    said = [*_not_allowed(services, scenario), *objections(scenario)]
+    said += [*beyond_judging(scenario, services.cache), *without_aim(scenario)]
+    found = await asyncio.gather(
+        *(_missing(services, scenario, system) for system in guests(scenario)),
+        *(_tried(services, each) for each in (*everything(scenario, seed), *changed_manifests(scenario))),
+    )
+    return (*said, *(each for each in found if each))
+
+
+def beyond_judging(scenario: Scenario, cache: Cache | None = None) -> list[str]:
+    """What is expected there that none of its systems promises. `cache` has those that are its guests."""
+    own, parts = own_systems(scenario), list[str]()
+    for key in systems_of(scenario):
+        manifest = system_manifest(scenario, own[key]) if key in own else cache and cache.get(*key)
+        with suppress(ValidationError):  # then the API server refuses it, and says more
+            parts += SYSTEMS[key.kind].parts(manifest) if manifest else ()
+    kinds = [system.kind for system in systems_of(scenario)]
+    expect, has_load = [each.wire() for each in scenario.spec.expect], scenario.spec.load is not None
+    return expectations.objections(expect, kinds, parts, has_load=has_load)
+
+
+def without_aim(scenario: Scenario) -> list[str]:
+    """Faults of which nobody can tell whom they are for."""
+    faults = [fault_manifest(scenario, index, "", 0) for index in range(len(scenario.spec.timeline))]
+    return [
+        f"timeline[{index}]: this scenario has no load and several systems, so the fault has to say which it "
+        "is for: write spec.selector: {system: {kind: KIND, name: NAME}}"
+        for index, fault in enumerate(faults)
+        if "selector" not in fault["spec"]
+    ]
+
+
+def _not_allowed(services: Services, scenario: Scenario) -> list[str]:
+    """Faults, and pods of any image, are only for namespaces that have been opened to them."""
+    if scenario.spec.timeline or any(is_plain(system.kind) for system in scenario.spec.systems):
+        try:
+            check_namespace(scenario.metadata.namespace, services.cache)
+        except Refusal as error:
+            return [str(error)]
+    return []
+
+
+async def _tried(services: Services, manifest: Mapping[str, Any]) -> str:
+    try:
+        await services.kube.try_out(manifest)
+    except (Refused, NotFound) as error:
+        return objection(manifest, error.said)
+    return ""
+
+
+def objection(manifest: Mapping[str, Any], said: str) -> str:
+    """`said` is what an API server answered to this part of a scenario."""
+    return f"{manifest['kind']} {manifest['metadata']['name']} is refused: {said}"
+
+
+async def _missing(services: Services, scenario: Scenario, system: Key) -> str:
+    """A system that the scenario uses and does not create has to be there, and to stay."""
+    found = await services.kube.list(system.kind, system.namespace)  # a watch may be behind
+    staying = [each for each in found if whose(each, scenario, services.cache) != "leftover"]
+    there = [each["metadata"]["name"] for each in staying]
+    if system.name in there:
+        return ""
+    instead = f", or name one that is there ({', '.join(there)})" if there else ""
+    return (
+        f"there is no {system.kind} {system.name} in namespace {system.namespace}: write its manifest in "
+        f"systems{instead}"
+    )

@@ -1,0 +1,194 @@
+"""The scenario's resources as the state machine sees them. Pure: objects in, observations out."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from faultlab.contract.load import LoadStatus
+from faultlab.contract.run import FaultRecord
+from faultlab_operator.core import Cache, Key
+from faultlab_operator.faults.state import cut_edges, is_finished
+from faultlab_operator.scenario.manifests import fault_name, guests, load_name, own_systems
+from faultlab_operator.scenario.ownership import foreign_message, is_busy, whose
+from faultlab_operator.scenario.raw.manifests import not_rolled_out, why_not_ready
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.spec_patches import given_to
+from faultlab_operator.scenario.world import FaultSeen, LoadSeen, SystemSeen
+
+
+class Plain(NamedTuple):
+    """An object of one of Kubernetes' own kinds."""
+
+    obj: Mapping[str, Any] | None
+    """None where there is none of the name."""
+    pods: Sequence[Mapping[str, Any]] = ()
+    """Those of the scenario's own StatefulSets and Deployments, as far as they may say what keeps them."""
+
+
+def see_systems(scenario: Scenario, cache: Cache, plain: Mapping[Key, Plain]) -> dict[Key, SystemSeen]:
+    """The scenario's own systems and those that it found. `plain` are its objects of Kubernetes' own."""
+    own = {
+        key: _plain(scenario, plain[key], cache)
+        if key in plain
+        else _system(scenario, cache.get(*key), cache)
+        for key in own_systems(scenario)
+    }
+    return {**own, **{key: _guest(scenario, key, cache) for key in guests(scenario)}}
+
+
+def see_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> LoadSeen:
+    """`status` is what the load pod itself last said."""
+    obj = cache.get("LoadTest", scenario.metadata.namespace, load_name(scenario))
+    if obj is None:
+        return LoadSeen()
+    owner = whose(obj, scenario, cache)
+    if owner == "foreign":
+        return LoadSeen(foreign=foreign_message(obj, scenario, cache))
+    if owner == "leftover":
+        return LoadSeen()
+    resource = obj.get("status") or {}
+    failed = ""
+    if resource.get("phase") == "Failed" or (status is not None and status.phase == "failed"):
+        failed = _condition(obj, "Ready").get("message") or (status.message if status else "")
+        failed = failed or "see the load pod's log"
+    # A LoadTest's pod of an earlier run may have answered under this name: its own phase says whether.
+    known = status if resource.get("phase") not in (None, "Waiting", "Starting") else None
+    return LoadSeen(exists=True, status=known, failed=failed)
+
+
+def see_faults(scenario: Scenario, cache: Cache) -> dict[str, FaultSeen]:
+    """The timeline's faults that exist."""
+    seen = {}
+    for index, entry in enumerate(scenario.spec.timeline):
+        name = fault_name(scenario.metadata.name, index)
+        obj = cache.get(entry.fault.kind, scenario.metadata.namespace, name)
+        if obj is not None and whose(obj, scenario, cache) == "ours":
+            seen[name] = see_fault(obj)
+    return seen
+
+
+def deleted_faults(scenario: Scenario, seen: Mapping[str, FaultSeen]) -> dict[str, FaultSeen]:
+    """Faults that this run had and that somebody deleted: they are over, and not made again."""
+    deleted = {}
+    for known in scenario.status.faults:
+        if known.name in seen:
+            continue
+        record = FaultRecord(
+            name=known.name,
+            kind=known.kind,
+            injected_at=known.injected_at,
+            observed_at=known.observed_at,
+            healed_at=known.healed_at,
+            heal_verified_at=known.heal_verified_at,
+            cut_off=tuple(known.cut_off),
+            message="deleted by somebody during the run",
+        )
+        why = "" if known.heal_verified_at else f"{known.name} was deleted before its heal was proven"
+        deleted[known.name] = FaultSeen(record, over=True, closed=True, interrupted=why)
+    return deleted
+
+
+def see_fault(obj: Mapping[str, Any]) -> FaultSeen:
+    status = obj.get("status") or {}
+    selected, injected = _condition(obj, "Selected"), _condition(obj, "Injected")
+    refused = ""
+    if selected.get("status") == "False":
+        refused = str(selected.get("message"))
+    elif injected.get("status") == "False":
+        refused = str(injected.get("message"))
+    over = is_finished(obj)
+    closed = over and (
+        bool(refused)
+        or bool(status.get("healVerifiedAt"))
+        or _condition(obj, "HealVerified").get("status") == "False"
+    )
+    return FaultSeen(
+        record=_record(obj),
+        selected_at=selected.get("lastTransitionTime") if selected.get("status") == "True" else None,
+        over=over,
+        closed=closed,
+        refused=refused,
+        interrupted=_interruption(obj),
+    )
+
+
+def _interruption(obj: Mapping[str, Any]) -> str:
+    """Why the fault did not stand as it should have, all the time; empty when it did."""
+    name = obj["metadata"]["name"]
+    interrupted, effect = _condition(obj, "Interrupted"), _condition(obj, "EffectObserved")
+    if interrupted.get("status") == "True":
+        return f"{name} was interrupted: {interrupted.get('message')}"
+    if effect.get("status") == "False" and (obj.get("status") or {}).get("observedAt"):
+        return f"{name} was seen to take effect, and later not any more: {effect.get('message')}"
+    return ""
+
+
+def _record(obj: Mapping[str, Any]) -> FaultRecord:
+    status, selected = obj.get("status") or {}, _condition(obj, "Selected")
+    spec = obj.get("spec") or {}
+    return FaultRecord(
+        name=obj["metadata"]["name"],
+        kind=obj["kind"],
+        injected_at=status.get("injectedAt"),
+        observed_at=status.get("observedAt"),
+        healed_at=status.get("healedAt"),
+        heal_verified_at=status.get("healVerifiedAt"),
+        cut_off=tuple(status.get("cutOff") or ()),
+        cut_edges=cut_edges(obj),
+        message=status.get("message") or "",
+        does=str(selected.get("message")) if selected.get("status") == "True" else "",
+        began_at=status.get("beganAt"),
+        onsets={each["name"]: each["beganAt"] for each in status.get("onsets") or ()},
+        when=spec.get("when") or "",
+        action=spec.get("action") or "",
+        restarts={each["name"]: each["count"] for each in status.get("restarts") or ()},
+    )
+
+
+def _plain(scenario: Scenario, found: Plain, cache: Cache) -> SystemSeen:
+    seen = _system(scenario, found.obj, cache)
+    if found.obj is None or not seen.exists:
+        return seen
+    names = f"{found.obj['metadata']['name']}-"
+    why = why_not_ready([pod for pod in found.pods if pod["metadata"]["name"].startswith(names)])
+    missing = not_rolled_out(found.obj)
+    return replace(
+        seen,
+        ready=not missing,
+        message="; ".join(said for said in (missing, why) if said) if missing else "",
+        complaint=why if missing else "",
+    )
+
+
+def _system(scenario: Scenario, obj: Mapping[str, Any] | None, cache: Cache) -> SystemSeen:
+    if obj is None:
+        return SystemSeen()
+    owner = whose(obj, scenario, cache)
+    if owner == "foreign":
+        return SystemSeen(foreign=foreign_message(obj, scenario, cache))
+    if owner == "leftover":
+        return SystemSeen(message="waits for that of an earlier run to go")
+    return replace(_standing(obj), changed=given_to(obj))
+
+
+def _guest(scenario: Scenario, key: Key, cache: Cache) -> SystemSeen:
+    """A system that another run is about is not to be disturbed."""
+    obj = cache.get(*key)
+    if obj is None or whose(obj, scenario, cache) == "leftover":
+        return SystemSeen(guest=True, message=f"there is no {key.kind} of this name any more")
+    busy = is_busy(obj, scenario, cache)
+    return replace(_standing(obj), guest=True, foreign=foreign_message(obj, scenario, cache) if busy else "")
+
+
+def _standing(obj: Mapping[str, Any]) -> SystemSeen:
+    ready = _condition(obj, "Ready")
+    is_ready = ready.get("status") == "True"
+    generation = obj["metadata"].get("generation")
+    if is_ready and generation is not None and (ready.get("observedGeneration") or generation) < generation:
+        return SystemSeen(exists=True, message="its latest change has not been looked at yet")
+    return SystemSeen(exists=True, ready=is_ready, message=ready.get("message") or "")
+
+
+def _condition(obj: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
+    conditions = (obj.get("status") or {}).get("conditions") or ()
+    return next((each for each in conditions if each["type"] == kind), {})

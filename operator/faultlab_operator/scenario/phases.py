@@ -1,0 +1,444 @@
+"""The phases of a scenario as a pure state machine: what was reached and what is seen in, what to do out.
+
+    Pending -> Deploy -> Healthy -> WarmUp -> Fault -> Heal -> Settle -> FinalRead -> Check -> Done
+
+Start-up, faults and settling share the scenario's `timeout`. Healing, the final read and the checks have
+limits of their own, because they must still happen after it. Whatever goes wrong before Heal leads to Heal,
+with a reason that makes the run Inconclusive: no run ends while a fault may be active. After a failure Settle
+is skipped, and the history so far is still judged, since a violation is proof even in a run that went wrong.
+
+`plan` is called again and again, with time passing in between, until the phase is Done. It asks for an
+action again until it is observed to be done.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+
+from faultlab.contract.run import Phase, PhaseRecord, Verdict
+from faultlab_operator.runs.times import format_time, parse_time
+from faultlab_operator.scenario.load_calibration import lacks_baseline, rate_to_go_down_to, seems_behind
+from faultlab_operator.scenario.manifests import fault_name
+from faultlab_operator.scenario.resource import ScenarioSpec
+from faultlab_operator.scenario.spec_patches import Changed, changes_of
+from faultlab_operator.scenario.world import (
+    Action,
+    ApplyLoad,
+    ApplySystem,
+    BeginPlan,
+    ChangeSystem,
+    Cleanup,
+    CollectHistory,
+    CreateFault,
+    FaultSeen,
+    FinishLoad,
+    HealFault,
+    Judge,
+    Observation,
+    OfferAtMost,
+    TryOut,
+)
+
+WARM_UP_PATIENCE_S = 15.0
+"""How much longer a warm-up may last until the load reaches its minimum."""
+FAULT_SLACK_S = 15.0
+"""Beyond the last fault's end, for its injection and its heal."""
+APART_S = 0.5
+"""By how much less than planned faults may be apart: so long it takes to inject and to prove one."""
+HEAL_TIMEOUT_S = 20.0
+CHANGE_PATIENCE_S = 60.0
+"""Beyond the last change, until its system is what it shall be."""
+FINAL_READ_TIMEOUT_S = 45.0
+LAST_COLLECT_S = 5.0
+"""How long the history of a load that failed, or does not end, is asked for; its pod may be gone."""
+CHECK_TIMEOUT_S = 90.0
+AT_ONCE_S = 0.05
+"""After what is done once it was asked for; asked for again, it does not keep anybody busy."""
+LOOK_S = 0.25
+"""Between two looks while nothing is known to be due."""
+MAX_REASONS = 16
+"""Further ones are dropped: the first say why."""
+
+
+@dataclass(frozen=True)
+class Progress:
+    """How far a run is. Survives the operator: it is what the resource's status holds."""
+
+    phase: Phase = "Pending"
+    phases: tuple[PhaseRecord, ...] = ()
+    reasons: tuple[str, ...] = ()
+    """Why the run does not count."""
+    refused: str = ""
+    """Why it was not begun at all."""
+    in_use: bool = False
+    """It was refused for what somebody else has under a name of its own, not for what it says."""
+    broken_off: bool = False
+    """The rest is only healed, collected and judged."""
+
+    def started_at(self, phase: Phase) -> datetime | None:
+        record = next((each for each in self.phases if each.name == phase), None)
+        return None if record is None else parse_time(record.started_at)
+
+    def because(self, reason: str) -> "Progress":
+        """With a further reason; a reason is given once."""
+        if not reason or reason in self.reasons or len(self.reasons) >= MAX_REASONS:
+            return self
+        return replace(self, reasons=(*self.reasons, reason))
+
+    def enter(self, phase: Phase, now: datetime) -> "Progress":
+        moment = format_time(now)
+        done = tuple(
+            each if each.ended_at else PhaseRecord(each.name, each.started_at, moment) for each in self.phases
+        )
+        entered = (*done, PhaseRecord(phase, moment, moment if phase == "Done" else None))
+        return replace(self, phase=phase, phases=entered)
+
+    def break_off(self, reason: str, now: datetime) -> "Progress":
+        """On to Heal, whatever phase this is."""
+        return replace(self.because(reason), broken_off=True).enter("Heal", now)
+
+
+@dataclass(frozen=True)
+class Step:
+    """What comes next."""
+
+    progress: Progress
+    actions: tuple[Action, ...] = ()
+    look_after_s: float | None = LOOK_S
+    """None: never again."""
+
+
+def plan(name: str, spec: ScenarioSpec, progress: Progress, seen: Observation, now: datetime) -> Step:
+    """One look at the run of the scenario `name`."""
+    if progress.phase == "Done":
+        return Step(progress, look_after_s=None)
+    for fault in seen.faults.values():
+        progress = progress.because(fault.interrupted)
+    progress = progress.because(seen.lost)
+    for change in seen.load.status.changes if seen.load.status is not None else ():
+        progress = progress.because(change.message if change.from_outside else "")
+    if progress.phase in _BEFORE_HEAL:
+        ended = _must_break_off(spec, progress, seen, now)
+        if ended:
+            return Step(progress.break_off(ended, now), look_after_s=0.0)
+    return _PHASES[progress.phase](_Look(name, spec, progress, seen, now))
+
+
+def waits_for(seen: Observation) -> str:
+    """Which systems are not ready, and what they say; empty when all are."""
+    unready = [(key.name, each.message) for key, each in seen.systems.items() if not each.ready]
+    return "; ".join(f"{name}: {message or 'no status yet'}" for name, message in unready)
+
+
+def expected_ms(spec: ScenarioSpec) -> int:
+    """How long the run takes if nothing goes wrong, roughly."""
+    return int(12_000 + spec.warm_up.duration.ms + timeline_ms(spec) + spec.settle.ms + 8_000)
+
+
+def timeline_ms(spec: ScenarioSpec) -> float:
+    """From the start of the Fault phase to the last change, or the planned end of the last fault."""
+    lasting = [(entry.at.ms, entry.fault.spec.duration) for entry in spec.timeline]
+    ends = [at_ms + (0.0 if duration is None else duration.ms) for at_ms, duration in lasting]
+    return max((*ends, *(change.at.ms for change in spec.changes)), default=0)
+
+
+@dataclass(frozen=True)
+class _Look:
+    name: str
+    spec: ScenarioSpec
+    progress: Progress
+    seen: Observation
+    now: datetime
+
+    def seconds_in(self, phase: Phase) -> float:
+        started = self.progress.started_at(phase)
+        assert started is not None, f"phase {phase} was never entered"
+        return (self.now - started).total_seconds()
+
+    def on_to(self, phase: Phase, *reasons: str) -> Step:
+        progress = self.progress
+        for reason in reasons:
+            progress = progress.because(reason)
+        return Step(progress.enter(phase, self.now), look_after_s=0.0)
+
+    def refuse(self, why: Sequence[str], *, in_use: bool = False) -> Step:
+        """The end of a run that did not begin."""
+        reasons = tuple(why[:MAX_REASONS])
+        refused = replace(self.progress, refused="; ".join(reasons), reasons=reasons, in_use=in_use)
+        return Step(refused.enter("Done", self.now), look_after_s=None)
+
+    def wait(self, *actions: Action, look_after_s: float = LOOK_S) -> Step:
+        return Step(self.progress, actions, look_after_s)
+
+    def break_off(self, reason: str) -> Step:
+        return Step(self.progress.break_off(reason, self.now), look_after_s=0.0)
+
+
+def _must_break_off(spec: ScenarioSpec, progress: Progress, seen: Observation, now: datetime) -> str:
+    """Why the run cannot go on to further faults; empty when it can."""
+    if _timed_out(spec, progress, now):
+        return _timeout_reason(spec, progress.phase, seen)
+    if seen.load.failed:
+        return f"the load failed: {seen.load.failed}"
+    return ""
+
+
+def _timed_out(spec: ScenarioSpec, progress: Progress, now: datetime) -> bool:
+    started = parse_time(progress.phases[0].started_at) if progress.phases else now
+    return now - started > timedelta(milliseconds=spec.timeout.ms)
+
+
+def _timeout_reason(spec: ScenarioSpec, phase: Phase, seen: Observation) -> str:
+    """Names what the run was waiting for."""
+    within = f"within the timeout of {spec.timeout}"
+    missing = [key.name for key, each in seen.systems.items() if not each.exists]
+    if phase == "Deploy" and missing:
+        return f"{', '.join(missing)} could not be created {within}"
+    if phase == "Healthy" and waits_for(seen):
+        return f"not healthy {within}: {waits_for(seen)}"
+    if phase == "WarmUp" and (seen.load.status is None or seen.load.status.phase == "starting"):
+        return f"the load did not start {within}"
+    return f"the run took longer than its timeout of {spec.timeout}"
+
+
+def _pending(look: _Look) -> Step:
+    """Nothing begins unless everything that the run will create would be taken."""
+    foreign = [each.foreign for each in look.seen.systems.values() if each.foreign]
+    if look.seen.load.foreign:
+        foreign.append(look.seen.load.foreign)
+    if foreign:
+        return look.refuse(foreign[:1], in_use=True)
+    if look.seen.refusals is None:
+        return look.wait(TryOut(), look_after_s=AT_ONCE_S)
+    return look.refuse(look.seen.refusals) if look.seen.refusals else look.on_to("Deploy")
+
+
+def _deploy(look: _Look) -> Step:
+    missing = [key for key, each in look.seen.systems.items() if not each.exists and not each.guest]
+    if not missing:
+        return look.on_to("Healthy")
+    foreign = [each.foreign for each in look.seen.systems.values() if each.foreign]
+    if foreign:
+        return look.break_off(foreign[0])
+    return look.wait(*(ApplySystem(key) for key in missing))
+
+
+def _healthy(look: _Look) -> Step:
+    unready = {key: each for key, each in look.seen.systems.items() if not each.ready}
+    if not unready:
+        return look.on_to("WarmUp")
+    gone = [key for key, each in unready.items() if not each.exists and not each.guest]
+    return look.wait(*(ApplySystem(key) for key in gone))
+
+
+def _warm_up(look: _Look) -> Step:
+    """The load's first `duration`, and longer while it is below the minimum or the machine is behind with it,
+    within WARM_UP_PATIENCE_S. A machine that does not manage the load is offered less.
+
+    Whether it was fast enough in the end is judged from the history.
+    """
+    seen, spec = look.seen, look.spec
+    if seen.load.foreign:
+        return look.break_off(seen.load.foreign)
+    if seen.load.status is not None and seen.load.status.phase == "stopped":
+        return look.break_off("the load was stopped before anything was broken")
+    running = seen.load.status is not None and seen.load.status.phase == "running"
+    if not running:
+        return look.wait(*(() if seen.load.exists else (ApplyLoad(),)))
+    assert seen.load.status is not None
+    status = seen.load.status
+    since_ns = status.running_since_monotonic_ns
+    warmed_ms = 0.0 if since_ns is None else (status.monotonic_ns - since_ns) / 1e6
+    # The status is some hundred milliseconds old; waiting that much longer does no harm.
+    left_s = (spec.warm_up.duration.ms - warmed_ms) / 1000
+    # Counted from the first answer: a slow start must not use up the time for finding a rate.
+    patient = -left_s < WARM_UP_PATIENCE_S
+    too_slow = status.window.ok < spec.warm_up.minimum_operations_per_second or seems_behind(status)
+    lower = rate_to_go_down_to(spec, status)
+    if lower is not None and patient:
+        return look.wait(OfferAtMost(lower))
+    if left_s > 0 or (too_slow and patient):
+        return look.wait(look_after_s=min(max(left_s, 0.1), LOOK_S))
+    if _has_plan(spec) and not (status.told and status.told.begin):
+        return look.wait(BeginPlan(), look_after_s=AT_ONCE_S)
+    return look.on_to("Fault")
+
+
+def _has_plan(spec: ScenarioSpec) -> bool:
+    """Whether the load becomes another by itself."""
+    return spec.load is not None and (spec.load.shape is not None or spec.load.stop is not None)
+
+
+def _load_is_over(seen: Observation) -> bool:
+    """Whether one of the load's stop conditions was met: nothing more can be seen of what clients get."""
+    return seen.load.status is not None and bool(seen.load.status.ended)
+
+
+def _fault(look: _Look) -> Step:
+    if _load_is_over(look.seen):
+        return look.on_to("Heal")
+    elapsed = look.seconds_in("Fault")
+    if (calibrating := _recalibrate(look, elapsed)) is not None:
+        return calibrating
+    actions: list[Action] = []
+    waits = [LOOK_S]
+    all_over = True
+    for index, entry in enumerate(look.spec.timeline):
+        name = fault_name(look.name, index)
+        fault = look.seen.faults.get(name)
+        if fault is None:
+            all_over = False
+            due_in = max(entry.at.seconds - elapsed, _kept_apart(look, entry.at.seconds))
+            if due_in <= 0:
+                actions.append(CreateFault(index, name))
+            else:
+                waits.append(due_in)
+        elif fault.refused:
+            return look.break_off(f"{name} was refused: {fault.refused}")
+        else:
+            all_over = all_over and fault.over
+    changes, unchanged = _changes(look, elapsed, waits)
+    if all_over and not unchanged:
+        return look.on_to("Heal")
+    slack_s = CHANGE_PATIENCE_S if look.spec.changes else WARM_UP_PATIENCE_S + FAULT_SLACK_S
+    if elapsed > timeline_ms(look.spec) / 1000 + slack_s:
+        return look.break_off(unchanged if all_over else "the timeline did not end in time")
+    actions += changes
+    return look.wait(*actions, look_after_s=min(waits))
+
+
+def _recalibrate(look: _Look, elapsed_s: float) -> Step | None:
+    """Lowers the load and delays the first fault if the machine has fallen behind since the warm-up.
+
+    The seconds before that fault are the run's baseline. A shape and changes keep their own schedule, so a
+    scenario with either is not delayed.
+    """
+    spec, status = look.spec, look.seen.load.status
+    if status is None or look.seen.faults or not spec.timeline or spec.changes or _has_plan(spec):
+        return None
+    first_s = min(entry.at.seconds for entry in spec.timeline)
+    if elapsed_s > first_s + WARM_UP_PATIENCE_S or not lacks_baseline(status):
+        return None
+    lower = rate_to_go_down_to(spec, status)
+    return look.wait() if lower is None else look.wait(OfferAtMost(lower))
+
+
+def _kept_apart(look: _Look, at_s: float) -> float:
+    """How much later a fault has to come for those before it, at most 0 if it need not. What a scenario shows
+    may rest on their order and on the time between them, and a machine that is busy holds some up."""
+    later = [0.0]
+    for index, entry in enumerate(look.spec.timeline):
+        before_s = at_s - entry.at.seconds
+        fault = look.seen.faults.get(fault_name(look.name, index))
+        if before_s <= 0 or (fault is not None and fault.over):
+            continue
+        if fault is None or fault.record.observed_at is None:
+            later.append(LOOK_S)
+        else:
+            stood_s = (look.now - parse_time(fault.record.observed_at)).total_seconds()
+            later.append(before_s - APART_S - stood_s)
+    return max(later)
+
+
+def _changes(look: _Look, elapsed_s: float, waits: list[float]) -> tuple[list[Action], str]:
+    """What is to be changed now, and what is not yet as it shall be. Adds to `waits` when the next is due."""
+    actions: list[Action] = []
+    unchanged = ""
+    wanted = changes_of(look.spec)
+    for key, system in look.seen.systems.items():
+        changes = wanted.get(Changed(key.kind, key.name), [])
+        if system.changed < len(changes):
+            unchanged = f"{key.name} was not changed in time"
+            due_in = changes[system.changed].at.seconds - elapsed_s
+            if due_in <= 0:
+                actions.append(ChangeSystem(key, system.changed))
+            else:
+                waits.append(due_in)
+        elif changes and not system.ready:
+            unchanged = f"{key.name} did not complete its change: {system.message or 'no status yet'}"
+    return actions, unchanged
+
+
+def _heal(look: _Look) -> Step:
+    standing = {name: fault for name, fault in look.seen.faults.items() if not fault.closed}
+    if not standing:
+        if not look.progress.broken_off:
+            return look.on_to("Settle")
+        return look.on_to("FinalRead" if look.seen.load.exists else "Check")
+    if look.seconds_in("Heal") > HEAL_TIMEOUT_S:
+        broken = replace(look, progress=replace(look.progress, broken_off=True))
+        reasons = [f"the heal of {name} was not verified in time" for name in standing]
+        return broken.on_to("FinalRead" if look.seen.load.exists else "Check", *reasons)
+    return look.wait(*(HealFault(name) for name, fault in standing.items() if _needs_heal(fault)))
+
+
+def _needs_heal(fault: FaultSeen) -> bool:
+    return not fault.over
+
+
+def _settle(look: _Look) -> Step:
+    left = 0.0 if _load_is_over(look.seen) else look.spec.settle.seconds - look.seconds_in("Settle")
+    if look.seen.load.failed:
+        return look.on_to("FinalRead", f"the load failed: {look.seen.load.failed}")
+    if left > 0 and _timed_out(look.spec, look.progress, look.now):
+        return look.on_to("FinalRead", _timeout_reason(look.spec, "Settle", look.seen))
+    return look.wait(look_after_s=min(left, LOOK_S)) if left > 0 else look.on_to("FinalRead")
+
+
+def _final_read(look: _Look) -> Step:
+    """Has the load end itself; of a load that does not, the history so far is better than none."""
+    seen, elapsed_s = look.seen, look.seconds_in("FinalRead")
+    limit_s = FINAL_READ_TIMEOUT_S
+    late = () if elapsed_s <= limit_s else (f"the final read took longer than {limit_s:.0f} s",)
+    if seen.history_collected:
+        return look.on_to("Check", *late, *_unread(seen))
+    if seen.history_refused:
+        return look.on_to("Check", *late, seen.history_refused)
+    patience_s = LAST_COLLECT_S + (0.0 if seen.load.failed else limit_s)
+    if elapsed_s > patience_s:
+        return look.on_to("Check", *late, "the load's history could not be fetched")
+    phase = seen.load.status.phase if seen.load.status is not None else None
+    if phase == "finished" or seen.load.failed or late:
+        return look.wait(CollectHistory())
+    # One that ended by itself has stopped, and waits to be finished.
+    return look.wait() if phase == "finishing" and not _load_is_over(seen) else look.wait(FinishLoad())
+
+
+def _unread(seen: Observation) -> tuple[str, ...]:
+    """A write that was acknowledged and lost might have been among what nobody read again."""
+    unread = seen.load.status.unread if seen.load.status is not None else 0
+    return (f"the final read did not reach {unread} of the keys",) if unread else ()
+
+
+def _check(look: _Look) -> Step:
+    seen = look.seen
+    if seen.verdict is not None:
+        return _done(look.on_to("Done"), cleans_up(look.spec, seen.verdict))
+    if seen.judge_error or look.seconds_in("Check") > CHECK_TIMEOUT_S:
+        reason = seen.judge_error or f"the judge took longer than {CHECK_TIMEOUT_S:.0f} s"
+        return _done(look.on_to("Done", reason), cleans_up(look.spec, None))
+    return look.wait(Judge())
+
+
+def _done(step: Step, clean: bool) -> Step:
+    return replace(step, actions=(Cleanup(),) if clean else (), look_after_s=None)
+
+
+def cleans_up(spec: ScenarioSpec, verdict: Verdict | None) -> bool:
+    """Whether systems and load go after this verdict."""
+    return spec.cleanup == "always" or (spec.cleanup == "onPass" and verdict == "Pass")
+
+
+_BEFORE_HEAL = frozenset({"Deploy", "Healthy", "WarmUp", "Fault"})
+
+_PHASES: dict[Phase, Callable[[_Look], Step]] = {
+    "Pending": _pending,
+    "Deploy": _deploy,
+    "Healthy": _healthy,
+    "WarmUp": _warm_up,
+    "Fault": _fault,
+    "Heal": _heal,
+    "Settle": _settle,
+    "FinalRead": _final_read,
+    "Check": _check,
+}

@@ -1,0 +1,1 @@
+"""Plain Kubernetes manifests in a scenario: what they may contain, and what is created from them."""

@@ -1,0 +1,155 @@
+"""Plain Kubernetes manifests in a scenario: whether they may be, what is made of them, if it is up. Pure."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from copy import deepcopy
+from typing import Any, Final
+
+from faultlab.contract.labels import SCENARIO
+from faultlab_operator.scenario.raw.allowlist import SPECS, refused_fields
+from faultlab_operator.scenario.resource import PLAIN_KINDS, Scenario, SystemManifest
+from faultlab_operator.systems import SYSTEMS
+
+OURS: Final = "faultlab.dev/"
+"""Labels that begin so say whose member a pod is: the operator's to write."""
+
+WITH_PODS: Final = ("StatefulSet", "Deployment")
+
+
+def is_plain(kind: str) -> bool:
+    """Whether the kind is Kubernetes' own."""
+    return kind in PLAIN_KINDS
+
+
+def plain_spec(scenario: Scenario, system: SystemManifest) -> dict[str, Any]:
+    """The manifest's spec as it is created.
+
+    Its pods get what the Pod Security level `restricted` wants to be said, and the scenario's label; what
+    selects pods selects by this label too, so that it never takes up, or guards, anybody else's.
+    """
+    spec = deepcopy(system.spec.wire())
+    own = {SCENARIO: scenario.metadata.name}
+    if system.kind in (*WITH_PODS, "PodDisruptionBudget"):
+        _within(spec, "selector", "matchLabels").update(own)
+    if system.kind in WITH_PODS:
+        _within(spec, "template", "metadata", "labels").update(own)
+        _secure(_within(spec, "template", "spec"))
+    return spec
+
+
+def _secure(pod: dict[str, Any]) -> None:
+    pod.setdefault("automountServiceAccountToken", False)
+    security = _within(pod, "securityContext")
+    security.setdefault("runAsNonRoot", True)
+    security.setdefault("seccompProfile", {"type": "RuntimeDefault"})
+    for container in _containers(pod):
+        security = _within(container, "securityContext")
+        security.setdefault("allowPrivilegeEscalation", False)
+        _within(security, "capabilities").setdefault("drop", ["ALL"])
+
+
+def _within(obj: dict[str, Any], *path: str) -> dict[str, Any]:
+    """The object at this path, made where there is none. One that is no object is left for the API server to
+    refuse."""
+    for name in path:
+        if obj.get(name) is None:
+            obj[name] = {}
+        if not isinstance(obj[name], dict):
+            return {}
+        obj = obj[name]
+    return obj
+
+
+def _containers(pod: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    for name in ("initContainers", "containers"):
+        for container in pod.get(name) or ():
+            if isinstance(container, dict):
+                yield container
+
+
+def objections(scenario: Scenario) -> list[str]:
+    """Why the scenario's plain manifests are not created, a sentence for each thing that is wrong."""
+    systems = scenario.spec.systems
+    configs = {system.metadata.name for system in systems if system.kind == "ConfigMap"}
+    makers = {each.metadata.name: each.kind for each in systems if _has_children(each.kind)}
+    found = []
+    for system in systems:
+        if is_plain(system.kind):
+            said = [*_of_labels(system), *refused_fields(system.spec.wire(), SPECS[system.kind])]
+            said += _of_configs(system, configs)
+            if maker := makers.get(system.metadata.name):
+                said.append(f"the scenario's {maker} of this name has children of this name: write another")
+            found += [f"{system.kind} {system.metadata.name}: {each}" for each in said]
+    return found
+
+
+def _has_children(kind: str) -> bool:
+    """Whether objects are made for the system; others take in pods that are there."""
+    return kind in SYSTEMS and SYSTEMS[kind].selects is None
+
+
+def _of_labels(system: SystemManifest) -> Iterator[str]:
+    template = (system.spec.wire().get("template") or {}) if system.kind in WITH_PODS else {}
+    pods = (template.get("metadata") or {}).get("labels") or {}
+    for where, labels in (("metadata", system.metadata.labels or {}), ("spec.template.metadata", pods)):
+        for label in labels:
+            if label.startswith(OURS):
+                yield f"{where}.labels has {label}, which is the operator's to write: leave it out"
+    if system.metadata.annotations:
+        yield "metadata.annotations are orders to whoever reads them: leave them out"
+
+
+def _of_configs(system: SystemManifest, configs: set[str]) -> Iterator[str]:
+    """Only ConfigMaps of the scenario may be read: others are not shown to everybody who may write one."""
+    if system.kind not in WITH_PODS:
+        return
+    named = {
+        str(reference.get("name"))
+        for key, reference in _mappings(system.spec.wire())
+        if key in ("configMap", "configMapRef", "configMapKeyRef")
+    }
+    for name in sorted(named - configs):
+        yield f"reads the ConfigMap {name}, which is not the scenario's: write its manifest in systems"
+
+
+def _mappings(value: Any, key: str = "") -> Iterator[tuple[str, Mapping[str, Any]]]:
+    """Every object in a document, with the field that it stands in."""
+    if isinstance(value, Mapping):
+        yield key, value
+        for name, inner in value.items():
+            yield from _mappings(inner, name)
+    elif isinstance(value, Sequence) and not isinstance(value, str):
+        for inner in value:
+            yield from _mappings(inner, key)
+
+
+def not_rolled_out(obj: Mapping[str, Any]) -> str:
+    """What is still missing, as `kubectl rollout status` sees it; empty once it is up."""
+    kind = obj["kind"]
+    if kind not in WITH_PODS:
+        return ""
+    status, wanted = obj.get("status") or {}, obj["spec"].get("replicas", 1)
+    if status.get("observedGeneration", 0) < obj["metadata"].get("generation", 1):
+        return "it is not looked at yet"
+    counts = ("updatedReplicas", "readyReplicas" if kind == "StatefulSet" else "availableReplicas")
+    up = min(status.get(count) or 0 for count in counts)
+    fits = up >= wanted and (status.get("replicas") or 0) <= wanted
+    return "" if fits else f"{up} of {wanted} pods are ready"
+
+
+def why_not_ready(pods: Sequence[Mapping[str, Any]]) -> str:
+    """What a node or the scheduler says of the first pod that does not come up; empty if nothing."""
+    return next((said for pod in pods if (said := _complaint(pod))), "")
+
+
+def _complaint(pod: Mapping[str, Any]) -> str:
+    name, status = pod["metadata"]["name"], pod.get("status") or {}
+    for container in (*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())):
+        waiting = (container.get("state") or {}).get("waiting") or {}
+        if waiting.get("reason") not in (None, "ContainerCreating", "PodInitializing"):
+            ended = (container.get("lastState") or {}).get("terminated") or {}
+            code = f", exit code {ended['exitCode']}" if "exitCode" in ended else ""
+            return f"{name}: {waiting['reason']}{code}: {waiting.get('message') or ''}".rstrip(": ")
+    for condition in status.get("conditions") or ():
+        if condition.get("type") == "PodScheduled" and condition.get("status") == "False":
+            return f"{name}: {condition.get('message') or condition.get('reason')}"
+    return ""

@@ -1,0 +1,373 @@
+"""Scenario: systems, a load, a timeline of faults, and what must hold; it runs once to a verdict."""
+
+from collections.abc import Iterable
+from typing import Annotated, ClassVar, Final, Literal
+
+from pydantic import Field
+
+from faultlab_operator.loads.resource import LoadTestSpec
+from faultlab_operator.resources.base import (
+    AGE,
+    API_VERSION,
+    Column,
+    Model,
+    OneOf,
+    OpenModel,
+    Resource,
+    Rule,
+    ShownName,
+    Status,
+    SystemName,
+    SystemReference,
+    Text,
+    Time,
+    kinds_of_systems,
+)
+from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.scenario.expectation import Expectation
+from faultlab_operator.systems import SYSTEMS
+
+PhaseName = Literal[
+    "Pending", "Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check", "Done"
+]
+VerdictName = Literal["Pass", "Fail", "Inconclusive"]
+
+PLAIN_KINDS: Final = {
+    "StatefulSet": "apps/v1",
+    "Deployment": "apps/v1",
+    "Service": "v1",
+    "ConfigMap": "v1",
+    "PodDisruptionBudget": "policy/v1",
+}
+"""Kubernetes' own kinds that a scenario may bring along, and their API versions."""
+
+
+def _kinds_of_manifests() -> Iterable[str]:
+    return [*kinds_of_systems(), *PLAIN_KINDS]
+
+
+def _kinds_of_faults() -> Iterable[str]:
+    from faultlab_operator.faults import FAULTS
+
+    return FAULTS
+
+
+def _writers() -> list[str]:
+    """The kinds of systems whose members write histories by themselves."""
+    return [kind for kind, system in SYSTEMS.items() if system.histories is not None]
+
+
+class ManifestMetadata(Model):
+    """Metadata of a manifest inside a scenario; the namespace is the scenario's."""
+
+    name: SystemName
+    labels: dict[str, Annotated[str, Field(max_length=63)]] | None = Field(default=None, max_length=16)
+    annotations: dict[str, Annotated[str, Field(max_length=1024)]] | None = Field(default=None, max_length=16)
+
+
+class SystemSpec(OpenModel):
+    """As `kubectl explain` has it for the manifest's kind; tried before the run begins."""
+
+    replicas: int | None = None
+    reads: Annotated[str, Field(max_length=32)] | None = None
+
+
+_VERSIONS: Final = str(PLAIN_KINDS)
+
+
+class SystemManifest(Model):
+    """A whole manifest, which the scenario creates and owns: of a system, or of what a system consists of."""
+
+    api_version: Literal["faultlab.dev/v1alpha1", "apps/v1", "v1", "policy/v1"] = Field(default=API_VERSION)
+    kind: Annotated[str, OneOf(_kinds_of_manifests)]
+    metadata: ManifestMetadata
+    spec: SystemSpec = Field(default_factory=SystemSpec)
+    data: dict[str, Annotated[str, Field(max_length=65536)]] | None = Field(
+        default=None, max_length=16, description="Of a ConfigMap."
+    )
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            f"self.apiVersion == (self.kind in {_VERSIONS} ? {_VERSIONS}[self.kind] : '{API_VERSION}')",
+            "apiVersion and kind do not belong together: write apps/v1 for StatefulSet and Deployment, v1 "
+            "for Service and ConfigMap, policy/v1 for PodDisruptionBudget, and for the lab's own kinds "
+            f"{API_VERSION}",
+        ),
+    )
+
+
+class WarmUp(Model):
+    """The load before the first fault; a run that never came up to speed does not count."""
+
+    duration: Duration = Field(default=Duration("5s"))
+    minimum_operations_per_second: float = Field(
+        default=0, ge=0, le=100_000, description="Less than this over the warm-up ends the run Inconclusive."
+    )
+
+
+class FaultSelector(OpenModel):
+    """Whom the fault may touch."""
+
+    system: SystemReference | None = Field(default=None, description="All members of this system.")
+
+
+class FaultTopology(OpenModel):
+    """Of a fault between members."""
+
+    size: int | None = None
+
+
+class FaultSpec(OpenModel):
+    """As `kubectl explain` has it for the fault's kind; tried before the run begins."""
+
+    selector: FaultSelector | None = Field(
+        default=None,
+        description="Whom the fault may touch; when left out the system under load, without a load the only "
+        "one.",
+    )
+    topology: FaultTopology | None = None
+    duration: Duration | None = None
+
+
+class Fault(Model):
+    """A fault inline; it becomes a resource of its own, named after the scenario."""
+
+    kind: Annotated[str, OneOf(_kinds_of_faults)]
+    spec: FaultSpec
+
+
+class TimelineEntry(Model):
+    """One fault and when it begins."""
+
+    at: Duration = Field(
+        description="Counted from the end of the warm-up. A fault that comes to stand late holds up those "
+        "after it, so that they stay as far apart."
+    )
+    fault: Fault
+
+
+class SystemChange(Model):
+    """What somebody does to a system while it runs, as `kubectl scale` or `kubectl patch` do."""
+
+    at: Duration = Field(description="Counted from the end of the warm-up.")
+    system: SystemReference | None = Field(
+        default=None, description="One of `systems`; the one under load when left out."
+    )
+    spec: SystemSpec = Field(description="What of its spec becomes another; the rest stays.")
+
+
+def _replicas_left_out() -> dict[str, int]:
+    """How many members a system has whose manifest does not say, by the kinds whose `replicas` they are."""
+    resources = {kind: system.resource for kind, system in SYSTEMS.items()}
+    specs = {
+        kind: resource.model_fields["spec"].annotation
+        for kind, resource in resources.items()
+        if resource.scale is not None and resource.scale["specReplicasPath"] == ".spec.replicas"
+    }
+    return {kind: spec.model_fields["replicas"].default for kind, spec in specs.items() if spec is not None}
+
+
+_LEFT_OUT: Final = str(_replicas_left_out())
+_MEMBERS: Final = (
+    f"(s.kind in {_LEFT_OUT} ? (has(s.spec.replicas) ? s.spec.replicas : {_LEFT_OUT}[s.kind]) : 99)"
+)
+_NAMES_ITS_OWN: Final = "has(e.fault.spec.selector) && has(e.fault.spec.selector.system)"
+_IS_AIMED_AT: Final = (
+    f"({_NAMES_ITS_OWN} ? s.kind == e.fault.spec.selector.system.kind && "
+    "s.metadata.name == e.fault.spec.selector.system.name : "
+    "has(self.load) && s.kind == self.load.system.kind && s.metadata.name == self.load.system.name)"
+)
+"""CEL: whether the fault of the entry `e` is for the system `s`."""
+
+
+class ScenarioSpec(Model):
+    """One experiment. Immutable: a scenario runs once."""
+
+    title: str = Field(default="", max_length=200, description="One line about what happens.")
+    description: str = Field(default="", max_length=4096)
+    systems: Annotated[list[SystemManifest], Field(max_length=8)] = Field(
+        default_factory=list,
+        description="Whole manifests; created, owned and removed by the scenario. Load and faults may name "
+        "systems besides that are there already: these are used and left standing.",
+    )
+    load: LoadTestSpec | None = Field(
+        default=None,
+        description="Needed unless members of a system write a history by themselves, as clients of locks.",
+    )
+    warm_up: WarmUp = Field(default_factory=WarmUp)
+    timeline: Annotated[list[TimelineEntry], Field(max_length=16)] = Field(default_factory=list)
+    changes: Annotated[list[SystemChange], Field(max_length=16)] = Field(
+        default_factory=list,
+        description="What becomes another in systems while they run, such as how many nodes they have. The "
+        "run goes on once all of it was carried out.",
+    )
+    settle: Duration = Field(
+        default=Duration("5s"), description="Load goes on this long after the last heal."
+    )
+    expect: Annotated[list[Expectation], Field(min_length=1, max_length=16)]
+    cleanup: Literal["always", "onPass", "never"] = Field(
+        default="always", description="When to remove systems and load after the verdict."
+    )
+    timeout: Duration = Field(
+        default=Duration("3m"), description="A run that takes longer is healed and ends Inconclusive."
+    )
+    seed: int | None = Field(
+        default=None,
+        ge=0,
+        le=2**53 - 1,
+        description="Of all choices that the run makes by chance; drawn and reported when left out.",
+    )
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "self == oldSelf",
+            "a scenario runs once and its spec cannot be changed: delete it and apply it again, or use "
+            "`faultlab run`, which replaces a finished one",
+            transition=True,
+        ),
+        Rule(
+            f"has(self.load) || self.systems.exists(s, s.kind in {_writers()}) || self.timeline.exists(e, "
+            f"{_NAMES_ITS_OWN} && e.fault.spec.selector.system.kind in {_writers()})",
+            "a scenario is judged by what clients saw, and here are none: write load: {system: {kind: KIND, "
+            "name: NAME}}",
+        ),
+        Rule(
+            "!has(self.load) || !has(self.load.record) || self.load.record",
+            "a scenario is judged by the history of its load: leave load.record out, or write record: true",
+        ),
+        Rule(
+            "self.changes.all(c, (has(c.system) || has(self.load)) && self.systems.exists(s, "
+            "s.kind == (has(c.system) ? c.system.kind : self.load.system.kind) && "
+            "s.metadata.name == (has(c.system) ? c.system.name : self.load.system.name)))",
+            "a change is for a system that the scenario makes itself: write its manifest in systems, and "
+            "system: {kind: KIND, name: NAME} in the change",
+        ),
+        Rule(
+            "self.systems.all(s, self.systems.filter(o, o.kind == s.kind && o.metadata.name == "
+            "s.metadata.name).size() == 1)",
+            "two systems have the same kind and name: write a different metadata.name in each of systems",
+        ),
+        Rule(
+            f"!self.timeout.matches('{cel_pattern()}') || "
+            "(duration(self.timeout) >= duration('10s') && duration(self.timeout) <= duration('2h'))",
+            "timeout must be at least 10s and at most 2h: write for example timeout: 3m",
+        ),
+        Rule(
+            "self.timeline.all(e, !has(e.fault.spec.topology) || !has(e.fault.spec.topology.size) || "
+            f"!self.systems.exists(s, {_IS_AIMED_AT} && "
+            f"e.fault.spec.topology.size * 2 >= {_MEMBERS}))",
+            "topology.size is not a minority of the members: write a size of less than half of replicas, "
+            "such as 2 of 5",
+        ),
+        Rule(
+            f"!self.timeout.matches('{cel_pattern()}') || self.timeline.all(e, "
+            f"!e.at.matches('{cel_pattern()}') || !has(e.fault.spec.duration) || "
+            f"!e.fault.spec.duration.matches('{cel_pattern()}') || "
+            "duration(e.at) + duration(e.fault.spec.duration) < duration(self.timeout))",
+            "the timeline is longer than timeout: write a longer timeout, or faults that begin sooner or end "
+            "earlier",
+        ),
+        Rule(
+            "!self.expect.exists(e, has(e.check) && e.check == 'linearizable') || !has(self.load) || "
+            "!self.systems.exists(s, s.kind == self.load.system.kind && s.metadata.name == "
+            "self.load.system.name && has(s.spec.reads) && s.spec.reads == 'stale')",
+            "a system with reads: stale does not promise linearizable reads: write check: promisedReads "
+            "(or anomaly: nonLinearizable, to show that they are not)",
+        ),
+        Rule(
+            "!has(self.load) || !has(self.load.reads) || self.load.reads != 'serializable' || "
+            "!self.expect.exists(e, has(e.check) && e.check == 'linearizable')",
+            "load.reads: serializable asks for reads that may be stale: write check: promisedReads (or "
+            "anomaly: staleRead, to show that they are)",
+        ),
+    )
+
+
+class ScenarioPhase(Model):
+    """A phase that began, and ended or goes on."""
+
+    name: PhaseName
+    started_at: Time
+    ended_at: Time | None = None
+
+
+class ScenarioFault(Model):
+    """One fault of the timeline and the resource that it became."""
+
+    name: ShownName
+    kind: str = Field(max_length=63)
+    injected_at: Time | None = None
+    observed_at: Time | None = None
+    healed_at: Time | None = None
+    heal_verified_at: Time | None = None
+    cut_off: list[ShownName] = Field(default_factory=list, max_length=16)
+
+
+class ScenarioCheck(Model):
+    """One check's result in short; verdict.json has the evidence."""
+
+    name: str = Field(max_length=63)
+    result: Literal["pass", "fail", "unknown"]
+    message: Text = ""
+    operations: int | None = Field(default=None, ge=0)
+    time_ms: float | None = Field(default=None, ge=0)
+
+
+class ScenarioStatus(Status):
+    """How far the run is, and what came out."""
+
+    phase: PhaseName | None = None
+    phases: list[ScenarioPhase] = Field(default_factory=list, max_length=16)
+    verdict: VerdictName | None = None
+    reasons: list[Text] = Field(default_factory=list, max_length=32)
+    broken_off: bool | None = Field(
+        default=None, description="Something went wrong; the rest is only healed, collected and judged."
+    )
+    seed: int | None = None
+    run_id: str | None = Field(
+        default=None, max_length=63, description="Of the operator process that runs it."
+    )
+    started_at: Time | None = None
+    ended_at: Time | None = None
+    failover_ms: float | None = Field(default=None, ge=0)
+    failover: str | None = Field(default=None, max_length=16, description="As `kubectl get` shows it: 812ms.")
+    unavailability_ms: float | None = Field(default=None, ge=0)
+    leader_before: str | None = Field(default=None, max_length=63)
+    leader_after: str | None = Field(default=None, max_length=63)
+    operations: dict[str, int] | None = Field(default=None, max_length=8, description="ok, fail and info.")
+    faults: list[ScenarioFault] = Field(default_factory=list, max_length=32)
+    checks: list[ScenarioCheck] = Field(default_factory=list, max_length=32)
+    artifacts: list[Annotated[str, Field(max_length=128)]] = Field(default_factory=list, max_length=16)
+    report_url: Text | None = Field(
+        default=None,
+        alias="reportURL",
+        description="The finished run's report, where browsers reach it.",
+    )
+
+
+class Scenario(Resource):
+    """Systems under load and faults, run once to a verdict."""
+
+    kind_name: ClassVar[str] = "Scenario"
+    plural: ClassVar[str] = "scenarios"
+    short_names: ClassVar[tuple[str, ...]] = ("scn",)
+    columns: ClassVar[tuple[Column, ...]] = (
+        Column("Phase", ".status.phase"),
+        Column("Verdict", ".status.verdict"),
+        Column(
+            "Failover", ".status.failover", description="From the last write of the old leader to the next."
+        ),
+        Column("Title", ".spec.title", wide=True),
+        Column("Report", ".status.reportURL", wide=True),
+        AGE,
+    )
+    root_rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "size(self.metadata.name) <= 45",
+            "metadata.name is too long for the faults' names to be derived from it: write at most 45 "
+            "characters",
+        ),
+    )
+
+    spec: ScenarioSpec
+    status: ScenarioStatus = Field(default_factory=ScenarioStatus)

@@ -1,0 +1,126 @@
+"""What `run.json` says of a run, whichever world it ran in. Pure."""
+
+from collections.abc import Mapping, Sequence, Set
+from dataclasses import dataclass
+from typing import Any, Final
+
+from faultlab.contract.run import FaultRecord
+from faultlab_operator.core import Key
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.scenario.manifests import (
+    guests,
+    loaded_system,
+    own_systems,
+    system_manifest,
+    systems_of,
+    with_defaults,
+)
+from faultlab_operator.scenario.phases import Progress
+from faultlab_operator.scenario.raw.manifests import is_plain
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.systems import SYSTEMS
+
+CHECK_DEADLINE_S: Final = 60.0
+
+
+@dataclass(frozen=True)
+class LoadAccount:
+    """What is known of the load beyond its history."""
+
+    started_at: str | None = None
+    """See RunRecord.load_started_at."""
+    missed: int = 0
+    history_complete: bool = False
+
+
+def run_record(
+    scenario: Scenario,
+    progress: Progress,
+    faults: Sequence[FaultRecord],
+    load: LoadAccount,
+    *,
+    world: str,
+    seed: int,
+    found: Mapping[Key, Mapping[str, Any]],
+    heard: Mapping[Key, Set[str]],
+    versions: Mapping[str, str],
+) -> RunRecord:
+    """The record as it is now. `found` has the systems as they stand, as far as there is such a thing, and
+    `heard` who has said anything in the run."""
+    manifests = {**_as_written(scenario), **found}
+    names = names_of(systems_of(scenario))
+    members = {names[key]: SYSTEMS[key.kind].members(manifests[key]) for key in names if key in manifests}
+    loaded = loaded_system(scenario)
+    under_load = None if loaded is None else members.get(names[loaded], ())
+    return RunRecord(
+        scenario=scenario.metadata.name,
+        namespace=scenario.metadata.namespace,
+        world=world,
+        seed=seed,
+        started_at=progress.phases[0].started_at,
+        spec=_as_it_ran(scenario, manifests),
+        phases=progress.phases,
+        faults=tuple(faults),
+        members=members,
+        passing={
+            names[key]: tuple(sorted(gone))
+            for key, said in heard.items()
+            if key in names and (gone := said - {*members.get(names[key], ())})
+        },
+        kinds={names[key]: key.kind for key in names},
+        existing=tuple(names[key] for key in guests(scenario)),
+        client_sides={}
+        if under_load is None
+        else {fault.name: client_sides(fault, under_load) for fault in faults},
+        reasons=progress.reasons,
+        load_started_at=load.started_at,
+        history_complete=load.history_complete,
+        missed=load.missed,
+        check_deadline_s=CHECK_DEADLINE_S,
+        versions=dict(versions),
+    )
+
+
+def names_of(systems: Sequence[Key]) -> dict[Key, str]:
+    """By what the record calls each: its name, with its kind before it where two kinds have one name."""
+    names = [key.name for key in systems]
+    return {key: key.name if names.count(key.name) == 1 else f"{key.kind}/{key.name}" for key in systems}
+
+
+def client_sides(fault: FaultRecord, members: tuple[str, ...]) -> tuple[tuple[str, ...], ...]:
+    """The sides that clients were to reach under the fault; `members` are those of the loaded system.
+
+    Every member is a side of its own where a cut leaves no two, and all are one where no network is cut.
+    """
+    if not fault.cut_off:
+        return tuple((name,) for name in members) if fault.cut_edges else (members,)
+    kept_from = {edge.target for edge in fault.cut_edges if edge.source not in members}
+    rest = tuple(name for name in members if name not in fault.cut_off)
+    return tuple(side for side in (fault.cut_off, rest) if set(side) - kept_from)
+
+
+def _as_written(scenario: Scenario) -> dict[Key, dict[str, Any]]:
+    """The scenario's own systems, with their defaults."""
+    found = {}
+    for key, system in own_systems(scenario).items():
+        if is_plain(key.kind):
+            continue
+        manifest = system_manifest(scenario, system)
+        found[key] = {**manifest, "spec": with_defaults(system.kind, manifest["spec"])}
+    return found
+
+
+def _as_it_ran(scenario: Scenario, manifests: Mapping[Key, Mapping[str, Any]]) -> dict[str, Any]:
+    """The scenario's spec with all defaults, and the systems that it found beside its own."""
+    spec = scenario.spec.wire()
+    for system in spec["systems"]:
+        if not is_plain(system["kind"]):
+            system["spec"] = with_defaults(system["kind"], system["spec"])
+    for key in guests(scenario):
+        if key in manifests:
+            known = manifests[key]
+            system = {"apiVersion": known["apiVersion"], "kind": key.kind, "metadata": {"name": key.name}}
+            spec["systems"].append({**system, "spec": known.get("spec") or {}})
+    for entry in spec["timeline"]:
+        entry["fault"]["spec"] = with_defaults(entry["fault"]["kind"], entry["fault"]["spec"])
+    return spec

@@ -1,0 +1,54 @@
+"""What becomes another while a scenario runs: its systems' specs, step by step. Pure."""
+
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple
+
+from faultlab_operator.runs.merge_patch import merged
+from faultlab_operator.scenario.manifests import own_systems, system_manifest
+from faultlab_operator.scenario.resource import Scenario, ScenarioSpec, SystemChange
+
+CHANGED: Final = "faultlab.dev/scenario-changes"
+"""On a system: how many of its scenario's changes it has been given."""
+
+
+class Changed(NamedTuple):
+    """A system that is changed, by kind and name."""
+
+    kind: str
+    name: str
+
+
+def changes_of(spec: ScenarioSpec) -> dict[Changed, list[SystemChange]]:
+    """The changes of each system, in the order of their times."""
+    changes: dict[Changed, list[SystemChange]] = {}
+    for change in sorted(spec.changes, key=lambda change: change.at.ms):
+        system = change.system or (None if spec.load is None else spec.load.system)
+        assert system is not None, "the rules of a Scenario see to it that a change has a system"
+        changes.setdefault(Changed(system.kind, system.name), []).append(change)
+    return changes
+
+
+def patch_for(spec: ScenarioSpec, system: Changed, given: int) -> dict[str, Any] | None:
+    """The merge patch that gives a system its next change, of which it has had `given`; None without a
+    further one. That it has had it stands beside it, so nobody gives it twice."""
+    changes = changes_of(spec)[system]
+    if given >= len(changes):
+        return None
+    return {"metadata": {"annotations": {CHANGED: str(given + 1)}}, "spec": changes[given].spec.wire()}
+
+
+def given_to(obj: Mapping[str, Any]) -> int:
+    """How many changes a system has had."""
+    return int((obj["metadata"].get("annotations") or {}).get(CHANGED, 0))
+
+
+def changed_manifests(scenario: Scenario) -> list[dict[str, Any]]:
+    """Every system as each of its changes makes it."""
+    own = {Changed(key.kind, key.name): system for key, system in own_systems(scenario).items()}
+    manifests = []
+    for system, changes in changes_of(scenario.spec).items():
+        manifest = system_manifest(scenario, own[system])
+        for change in changes:
+            manifest = {**manifest, "spec": merged(manifest["spec"], change.spec.wire())}
+            manifests.append(manifest)
+    return manifests

@@ -1,0 +1,111 @@
+"""Asking the members of one ExistingSystem how they are, and who of them leads."""
+
+import asyncio
+from collections.abc import Mapping
+from typing import Final
+
+import aiohttp
+
+from faultlab.contract.addresses import host_port
+from faultlab.contract.member import MemberStatus
+from faultlab_operator.systems.existing import redis
+from faultlab_operator.systems.existing.etcd import Etcd
+from faultlab_operator.systems.existing.problem import Unsuitable
+from faultlab_operator.systems.existing.protocol_detection import check_port
+from faultlab_operator.systems.existing.resource import ExistingSystemSpec
+from faultlab_operator.systems.existing.selection import Guest
+from faultlab_operator.systems.existing.server_status import Login, Seen
+
+KNOCK_S: Final = 3.0
+"""How long one member may take to show what it is."""
+REMEMBERED: Final = 32
+"""Leaders by the group that follows them; the oldest are forgotten."""
+
+
+class Looks:
+    """One system's: give `look` to the members' hub, and `guests` whenever the pods have changed."""
+
+    def __init__(self, http: aiohttp.ClientSession, spec: ExistingSystemSpec, login: Login | None) -> None:
+        self.spec = spec
+        self.guests: Mapping[str, Guest] = {}
+        self.refusals: dict[str, Unsuitable] = {}
+        """By name, of members that answered last that they do not tell: a password has changed."""
+        self._http = http
+        self._login = login
+        self._etcd = Etcd(http, spec.client_port, login)
+        self._leaders: dict[str, str] = {}
+
+    async def knock(self, guest: Guest) -> None:
+        """Whether the member is what the manifest says, before it is asked again and again.
+
+        Raises Unsuitable.
+        """
+        assert guest.address is not None, "it runs"
+        at = (guest.name, guest.address, self.spec.client_port)
+        try:
+            async with asyncio.timeout(KNOCK_S):
+                await check_port(self._http, self.spec.speaks, *at)
+                await self.look(guest.name, guest.address)
+                if self.spec.speaks == "etcd":
+                    await self._etcd.check_login(guest.name, guest.address)
+        except (OSError, TimeoutError, aiohttp.ClientError) as error:
+            raise Unsuitable("NoAnswer", self._nobody(guest, error)) from error
+
+    async def look(self, name: str, address: str) -> MemberStatus:
+        """What the member is now. Raises MemberUnreachable, OSError."""
+        refusal = None
+        try:
+            seen = await self._ask(name, address)
+        except Unsuitable as problem:
+            refusal = problem
+            raise
+        finally:
+            if refusal is None:
+                self.refusals.pop(name, None)
+            else:
+                self.refusals[name] = refusal
+        guest = self.guests.get(name)
+        return MemberStatus(
+            system=self.spec.speaks,
+            member=name,
+            version=seen.version,
+            role=seen.role,
+            term=seen.term,
+            leader=self.spec.leader or self._leader(name, seen),
+            ready=seen.ready,
+            started_at=guest.started_at if guest is not None else "",
+            applied_index=seen.applied_index,
+        )
+
+    async def _ask(self, name: str, address: str) -> Seen:
+        try:
+            if self.spec.speaks == "etcd":
+                return await self._etcd.look(name, address)
+            return await redis.look(name, address, self.spec.client_port, self._login)
+        except aiohttp.ClientError as error:
+            raise OSError(str(error) or type(error).__name__) from error
+
+    def _leader(self, name: str, seen: Seen) -> str | None:
+        """Its name, once it has been looked at itself."""
+        if seen.leads:
+            self._leaders.pop(seen.group, None)
+            self._leaders[seen.group] = name
+            while len(self._leaders) > REMEMBERED:
+                del self._leaders[next(iter(self._leaders))]
+            return name
+        return self._leaders.get(seen.group)
+
+    def _nobody(self, guest: Guest, error: Exception) -> str:
+        assert guest.address is not None
+        port = self.spec.client_port
+        said = f"{guest.name}: nobody answers at {host_port(guest.address, port)} ({_why(error)})"
+        if not guest.ready:
+            return f"{said}; its pod is not Ready yet"
+        declared = f"; its containers name {', '.join(guest.ports)}" if guest.ports else ""
+        return f"{said}: set spec.port to the port that clients of {self.spec.speaks} use{declared}"
+
+
+def _why(error: Exception) -> str:
+    if isinstance(error, ConnectionRefusedError):
+        return "connection refused"
+    return str(error) or type(error).__name__

@@ -1,0 +1,155 @@
+"""Has a store's directory and its pods follow what the spec says, without restarting anybody.
+
+Nodes that join: first their pods, then the settings that name them. Nodes that leave: first the settings that
+do not name them, and only once these are reached, which is when they have given everything away, their pods
+and volumes go, from the end.
+"""
+
+import logging
+from collections.abc import Mapping
+from typing import Final, NamedTuple
+
+from faultlab.contract.run import MemberView, who_leads
+from faultlab.contract.sharding import ShardsStatus, StoreSettings
+from faultlab_operator.children.common import digest
+from faultlab_operator.children.ownership import is_going
+from faultlab_operator.children.peer_key import PeerKeys
+from faultlab_operator.children.status_types import Said
+from faultlab_operator.core import Key
+from faultlab_operator.errors import MemberRefused, MemberUnreachable
+from faultlab_operator.services import Services
+from faultlab_operator.systems.sharding.admin_commands import tell_settings
+from faultlab_operator.systems.sharding.children import store_selector
+from faultlab_operator.systems.sharding.resource import ShardedStore
+from faultlab_operator.systems.sharding.settings import node_names, number_of, store_settings
+
+log = logging.getLogger(__name__)
+
+TELL_AGAIN_S: Final = 60.0
+"""What was reached is told again after this: somebody else may have said something else."""
+SCALING_UP: Final = "ScalingUp"
+SCALING_DOWN: Final = "ScalingDown"
+CHANGING: Final = "Changing"
+_FORBIDDEN: Final = 403
+"""What a node answers to a proof of another key than its own."""
+
+
+class Outcome(NamedTuple):
+    """What became of the settings, and how many pods there are to be."""
+
+    settled: Said
+    pods: int
+
+
+def directing(views: Mapping[str, MemberView]) -> ShardsStatus | None:
+    """What the node says that leads the directory."""
+    view = views.get(who_leads(views) or "")
+    return view.status if view is not None and isinstance(view.status, ShardsStatus) else None
+
+
+class SettingsKeeper:
+    """Level-triggered; keeps nothing but what was reached last."""
+
+    def __init__(self, services: Services, keys: PeerKeys) -> None:
+        self._services = services
+        self._keys = keys
+        self._reached: dict[Key, tuple[str, float]] = {}
+        """A digest of the settings, and when they were told last."""
+        self._cleared: dict[Key, tuple[str, int]] = {}
+        """The store's uid, and the number of pods beyond which there are no volumes."""
+
+    def forget(self, key: Key) -> None:
+        self._reached.pop(key, None)
+        self._cleared.pop(key, None)
+
+    async def settle(self, key: Key, store: ShardedStore, pods_now: int | None) -> Outcome:
+        """Tells the directory's leader what is wanted, unless that was reached lately. `pods_now`: how many
+        the StatefulSet is to have; None where there is none yet. Raises KubeError."""
+        wanted = store.spec.nodes
+        if pods_now is None:
+            return Outcome((False, "Starting", "the nodes do not exist yet"), wanted)
+        settled = await self._tell(key, store)
+        known = 1 + max((number_of(node.name) for node in store.status.nodes), default=-1)
+        pods = wanted if settled[0] else max(wanted, pods_now, known)
+        grows = pods > pods_now
+        clear = await self._clear_volumes(key, store, max(pods_now, known) if grows else pods)
+        if grows and not clear:
+            waits = "volumes of nodes that were removed have to go first: new nodes begin empty"
+            return Outcome((False, SCALING_UP, waits), pods_now)
+        return Outcome(settled, pods)
+
+    async def _tell(self, key: Key, store: ShardedStore) -> Said:
+        views, wanted = self._services.members.statuses(key), store.spec.nodes
+        leader = directing(views)
+        base = None if leader is None else self._services.members.admin_url(key, leader.member)
+        if leader is None or base is None:
+            return False, "NoLeader", "the directory has no leader, so the settings cannot be applied"
+        known = {node.name for node in leader.nodes}
+        if not known:
+            return False, "Starting", f"{leader.member} has not made the map yet"
+        names = node_names(key.name, wanted)
+        away = next((name for name in names if name not in known and not _answers(views, name)), None)
+        settings = store_settings(store, wanted if away is None else number_of(away))
+        said = await self._say(key, store, leader.member, base, settings)
+        if said:
+            return False, _reason(leader, wanted), said
+        if away is not None:
+            return False, SCALING_UP, f"{away} has to start before it gets shards"
+        return True, "SettingsReached", f"the store has {wanted} nodes, and its settings are applied"
+
+    async def _say(
+        self, key: Key, store: ShardedStore, leader: str, base: str, settings: StoreSettings
+    ) -> str:
+        """Tells the leader, unless it was reached lately; what is waited for, empty once it is reached."""
+        told, now = digest(store.metadata.uid, settings), self._services.clock.monotonic()
+        reached, at = self._reached.get(key, ("", 0.0))
+        if reached == told and now - at < TELL_AGAIN_S:
+            return ""
+        self._reached.pop(key, None)
+        try:
+            reply = await tell_settings(self._services.http, base, self._keys.proof(key), settings)
+        except (MemberRefused, MemberUnreachable) as error:
+            if isinstance(error, MemberRefused) and error.status == _FORBIDDEN:
+                self._keys.expire(key)
+            return str(error)
+        if not reply.reached:
+            return f"{leader} waits for {reply.waiting_for or 'the others'}"
+        self._reached[key] = told, now
+        return ""
+
+    async def _clear_volumes(self, key: Key, store: ShardedStore, count: int) -> bool:
+        """Deletes the volumes of nodes beyond the first so many, once these have no pods; whether there are
+        none left."""
+        kube, selector, done = self._services.kube, store_selector(store), (store.metadata.uid, count)
+        pods = self._services.cache.list("Pod", key.namespace, selector)
+        if any(number_of(pod["metadata"]["name"]) >= count for pod in pods):
+            self._cleared.pop(key, None)
+            return False
+        if self._cleared.get(key) == done:
+            return True
+        claims = await kube.list("PersistentVolumeClaim", key.namespace, selector)
+        left = [claim for claim in claims if number_of(claim["metadata"]["name"]) >= count]
+        for claim in left:
+            name, uid = claim["metadata"]["name"], claim["metadata"].get("uid")
+            if not is_going(claim) and await kube.delete(claim["kind"], key.namespace, name, uid=uid):
+                log.info("%s: the volume %s of a removed node is deleted", key, name)
+        if left:
+            return False
+        self._cleared[key] = done
+        return True
+
+
+def _reason(leader: ShardsStatus, wanted: int) -> str:
+    if any(node.leaving for node in leader.nodes) or len(leader.nodes) > wanted:
+        return SCALING_DOWN
+    if any(not node.holds for node in leader.nodes) or len(leader.nodes) < wanted:
+        return SCALING_UP
+    return CHANGING
+
+
+def _answers(views: Mapping[str, MemberView], name: str) -> bool:
+    """Whether a new node can be given shards. One that was removed earlier has to be admitted again first."""
+    view = views.get(name)
+    if view is None or not view.reachable:
+        return False
+    return not (isinstance(view.status, ShardsStatus) and view.status.rejoining)

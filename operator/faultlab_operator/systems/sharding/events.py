@@ -1,0 +1,73 @@
+"""What happens in a store, as Kubernetes Events on it: moves, hot spots and what is decided about them."""
+
+from collections import deque
+from collections.abc import Callable
+from typing import Final
+
+from faultlab.contract.member import MemberEvent
+from faultlab_operator.children.status_types import Announcement
+from faultlab_operator.core import Key
+from faultlab_operator.core.clock import parse_rfc3339
+from faultlab_operator.services import Services
+
+WAITING: Final = 32
+"""Of one store; the oldest is dropped. How many are written is bounded again by who writes them."""
+
+WORTH_AN_EVENT: Final = {
+    "LeaderElected": "Normal",
+    "MoveDone": "Normal",
+    "MoveCancelled": "Warning",
+    "MoveBlocked": "Warning",
+    "ReplacementBlocked": "Warning",
+    "NodeReplaced": "Normal",
+    "HotSpotFound": "Warning",
+    "HotSpotGone": "Normal",
+    "CureApplied": "Normal",
+    "CureEnded": "Normal",
+    "CureRefused": "Normal",
+    "InvariantViolated": "Warning",
+}
+"""Of what nodes tell. That a move has begun is in the status."""
+
+
+class StoreNews:
+    """Listens to the stores that it is told to watch, and has them looked at when there is something.
+
+    What happened before the operator started is not told again, though nodes replay their events to whoever
+    connects.
+    """
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._since = services.clock.now()
+        self._watched: dict[Key, Callable[[], None]] = {}
+        self._waiting: dict[Key, deque[Announcement]] = {}
+
+    def watch(self, key: Key) -> None:
+        """From now on; safe to repeat."""
+        if key not in self._watched:
+            self._waiting[key] = deque(maxlen=WAITING)
+            self._watched[key] = self._services.members.subscribe(
+                key, lambda event: self._hear(key, event), replay=False
+            )
+
+    def forget(self, key: Key) -> None:
+        unsubscribe = self._watched.pop(key, None)
+        self._waiting.pop(key, None)
+        if unsubscribe is not None:
+            unsubscribe()
+
+    async def post(self, key: Key, uid: str) -> None:
+        """Writes what waits."""
+        waiting = self._waiting.get(key)
+        while waiting:
+            await self._services.announce(key, waiting.popleft(), uid=uid)
+
+    def _hear(self, key: Key, event: MemberEvent) -> None:
+        kind = WORTH_AN_EVENT.get(event.type)
+        if kind is None or parse_rfc3339(event.wall_time) < self._since:
+            return
+        self._waiting[key].append(
+            Announcement(kind, event.type, event.message or event.detail or event.member)
+        )
+        self._services.wake(key, 0.0)
