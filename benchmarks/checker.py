@@ -24,7 +24,7 @@ from typing import Any
 from faultlab.checker import check
 from faultlab.history import read_events, write_events
 from faultlab.history.synthetic import Workload, counter, generate, string
-from faultlab.runtime.descendants import end_descendants_with_me
+from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.outputs import file_argument
 
 PORCUPINE = Path(__file__).parent / "porcupine"

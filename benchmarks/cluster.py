@@ -34,7 +34,7 @@ from typing import Any, TypeVar
 import yaml
 from rich.console import Console
 
-from faultlab.runtime.descendants import end_descendants_with_me
+from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab, where
 from faultlab_cli.kube import Kube
 from faultlab_cli.operator_pod import OperatorPod

@@ -18,7 +18,7 @@ from typing import Any
 
 from rich.console import Console
 
-from faultlab.runtime.descendants import end_descendants_with_me
+from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
 from faultlab_cli.kube import Kube, connect, pod_proxy
 from faultlab_cli.outputs import file_argument

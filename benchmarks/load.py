@@ -24,7 +24,7 @@ from typing import NamedTuple
 
 from side_by_side.processes import BenchmarkError, Process, await_that, free_ports
 
-from faultlab.runtime.descendants import end_descendants_with_me
+from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.outputs import file_argument
 
 PLAIN = "redis-py"

@@ -34,7 +34,7 @@ from side_by_side.processes import (
     signals_as_interrupts,
 )
 
-from faultlab.runtime.descendants import end_descendants_with_me
+from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli.outputs import file_argument
 from faultlab_embedded.node.images import default_table
 

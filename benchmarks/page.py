@@ -23,7 +23,7 @@ from typing import Any, Final
 
 import aiohttp
 
-from faultlab.runtime.descendants import end_descendants_with_me
+from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
 from faultlab_cli.kube import Kube, connect
 from faultlab_cli.outputs import file_argument

@@ -6,7 +6,7 @@ from collections.abc import Generator
 
 import pytest
 
-from faultlab.runtime.descendants import end_descendants_with_me
+from faultlab.runtime.child_cleanup import end_descendants_with_me
 
 
 def pytest_configure() -> None:

@@ -17,8 +17,8 @@ from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.contract.locks import LockersConfig
 from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.contract.sharding import NodeSettings, ShardsConfig, StoreSettings
-from faultlab.guard.system import SYSTEM as GUARD
-from faultlab.lockers.process import Lockers
+from faultlab.critical_section.system import SYSTEM as GUARD
+from faultlab.lock_clients.process import Lockers
 from faultlab.paxos.system import SYSTEM as PAXOS
 from faultlab.raft.member import RaftMember
 from faultlab.runtime.hosted.member import HostedMember

@@ -10,7 +10,7 @@ from multiprocessing import Pipe
 from typing import Final
 
 from faultlab.locks import Busy, Hold, Locker, LockError, locker
-from faultlab.locks.keeping import KeptHold
+from faultlab.locks.lease_renewal import KeptHold
 from faultlab_cli.errors import CliError
 from faultlab_cli.supervisor import FORWARDED, Abort, Outcome, Renewed, Signalled, supervise
 

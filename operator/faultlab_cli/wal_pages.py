@@ -5,7 +5,7 @@ from rich.measure import Measurement
 from rich.table import Table
 from rich.text import Text
 
-from faultlab.raft.messages import HardState
+from faultlab.raft.core.messages import HardState
 from faultlab.raft.storage.inspection import Range, WalReport
 
 _MAX_WIDTH = 10_000

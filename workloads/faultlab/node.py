@@ -140,14 +140,15 @@ def _run_hosted(arguments: argparse.Namespace) -> None:
     from faultlab.runtime.hosted.member import HostedMember
     from faultlab.runtime.process import log_to_stderr, run
 
-    system = import_module(f"faultlab.{arguments.system}.system").SYSTEM
+    package = {"guard": "critical_section"}.get(arguments.system, arguments.system)
+    system = import_module(f"faultlab.{package}.system").SYSTEM
     log_to_stderr()
     run(lambda: HostedMember(system, config, arguments.member, arguments.listen))
 
 
 def _run_lockers(arguments: argparse.Namespace) -> None:
     config = read_config(arguments.config, LockersConfig, "clients of a lock")
-    from faultlab.lockers.process import Lockers
+    from faultlab.lock_clients.process import Lockers
     from faultlab.runtime.process import log_to_stderr, run
 
     log_to_stderr()
@@ -183,7 +184,7 @@ def _run_raft(arguments: argparse.Namespace) -> None:
     from faultlab.raft.errors import BadState, RaftError
     from faultlab.raft.identity import IdentityRefused
     from faultlab.raft.member import RaftMember
-    from faultlab.raft.replacing import replace
+    from faultlab.raft.replacement import replace
     from faultlab.raft.storage.errors import DamagedLog
     from faultlab.runtime.process import log_to_stderr, run
 

@@ -15,12 +15,12 @@ from greenlet import getcurrent, greenlet
 
 from faultlab.contract.load import LoadConfig, LoadOffer, LoadStatus
 from faultlab.contract.member import PeerAddress
+from faultlab.load.change_log import Witness
 from faultlab.load.client import Client
 from faultlab.load.dialects.contract import Indefinite, NotSent, Reply
 from faultlab.load.plan import times_at, why_ended
-from faultlab.load.witness import Witness
 from faultlab.load.worker import Worker, history_path
-from faultlab.raft.commands import COMMANDS, prepare
+from faultlab.raft.kv.commands import COMMANDS, prepare
 from faultlab.runtime.resp.encoder import Result
 from faultlab.sim.raft.world import SimWorld
 

@@ -9,10 +9,10 @@ from faultlab import __version__
 from faultlab.contract.member import RaftConfig
 from faultlab.contract.run import SIMULATION, Verdict
 from faultlab.raft.rules import Rule, rule_named
-from faultlab.sim.clocks import MachineClock
-from faultlab.sim.network import NetworkOptions
-from faultlab.sim.raft.caretaker import Caretaker
+from faultlab.sim.hardware.clocks import MachineClock
+from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.raft.options import DiskOptions, Options
+from faultlab.sim.raft.supervisor import Caretaker
 from faultlab.sim.raft.world import SimWorld
 from faultlab.sim.streams import Streams
 from faultlab_cli.errors import CliError

@@ -11,7 +11,7 @@ from typing import Any, Final
 import msgspec
 
 from faultlab.checker import MODELS
-from faultlab.checker.possible import Course, course
+from faultlab.checker.possible_values import Course, course
 from faultlab.checker.values import in_json
 from faultlab.contract.locks import OVERLAP, STALE_WRITE, owner_of
 from faultlab.contract.observatory import Mark

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from faultlab.checker import MODELS, check
-from faultlab.checker.possible import Course, course
+from faultlab.checker.possible_values import Course, course
 from faultlab.history import Event
 from faultlab.history.operations import pair_events
 

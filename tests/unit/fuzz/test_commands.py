@@ -9,10 +9,10 @@ from budget import budget
 from hypothesis import given
 from hypothesis import strategies as st
 
-from faultlab.raft.commands import COMMANDS, UNSTAMPED, Op, prepare, stamp, unwrap
-from faultlab.raft.forwarding import ForwardDesk, Forwarder
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.commands import COMMANDS, UNSTAMPED, Op, prepare, stamp, unwrap
+from faultlab.raft.kv.store import KeyValueStore
+from faultlab.raft.node.forwarding import ForwardDesk, Forwarder
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.resp.encoder import encode
 from faultlab.runtime.resp.handler import Kind, Slot

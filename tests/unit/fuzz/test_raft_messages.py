@@ -14,11 +14,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from faultlab.raft.checksum import crc32c
-from faultlab.raft.config import CoreConfig
-from faultlab.raft.configuration import Address, Configuration, encode_configuration
-from faultlab.raft.core import Raft
-from faultlab.raft.errors import BadState, Busy, MalformedMessage, NotLeader, UnsuitableTarget
-from faultlab.raft.messages import (
+from faultlab.raft.core.config import CoreConfig
+from faultlab.raft.core.configuration import Address, Configuration, encode_configuration
+from faultlab.raft.core.messages import (
     Append,
     Entry,
     HardState,
@@ -29,6 +27,8 @@ from faultlab.raft.messages import (
     decode,
     encode,
 )
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.errors import BadState, Busy, MalformedMessage, NotLeader, UnsuitableTarget
 
 from .mutations import mutated
 

@@ -13,7 +13,7 @@ from budget import budget
 from hypothesis import given
 from hypothesis import strategies as st
 
-from faultlab.raft.commands import COMMANDS, prepare, unwrap
+from faultlab.raft.kv.commands import COMMANDS, prepare, unwrap
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.resp.acl import AccessControl
 from faultlab.runtime.resp.connection import MAX_IN_FLIGHT, RespConnection

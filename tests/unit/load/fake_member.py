@@ -7,9 +7,9 @@ from contextlib import contextmanager
 
 import hiredis
 
-from faultlab.raft.commands import COMMANDS, prepare, stamp
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.commands import COMMANDS, prepare, stamp
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.runtime.resp.encoder import Result, encode
 from faultlab.runtime.resp.handler import Kind
 

@@ -6,9 +6,9 @@ from collections import Counter
 import pytest
 
 from faultlab.contract.load import Arrival, Keys, Mix
-from faultlab.load.choosing import chooser
 from faultlab.load.mixture import Mixture
 from faultlab.load.schedule import MISSED_AFTER_NS, Schedule
+from faultlab.load.weighted_choice import chooser
 from faultlab.load.workloads.contract import Invocation
 from faultlab.load.workloads.lists import LIST_LENGTH
 

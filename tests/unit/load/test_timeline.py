@@ -7,10 +7,10 @@ from faultlab.contract.load_timeline import LOAD_ID, ErrorCount, LabNews, Timeli
 from faultlab.contract.observatory import Change, Fault, Gone, Lab, Load, Mark, Slice, System
 from faultlab.contract.observatory import Tick as TickChange
 from faultlab.history.operations import UNEQUAL
-from faultlab.load.errors import MOST_ERRORS, OTHERS, Errors, together
 from faultlab.load.recorder import Recorder
-from faultlab.load.ticks import PATIENCE_MS, AllTicks, Tick, Ticker
-from faultlab.load.timeline import Timeline
+from faultlab.load.stats.errors import MOST_ERRORS, OTHERS, Errors, together
+from faultlab.load.stats.ticks import PATIENCE_MS, AllTicks, Tick, Ticker
+from faultlab.load.stats.timeline import Timeline
 from faultlab.load.workloads.contract import Invocation
 
 SYSTEM = System(5, "RaftCluster/lab/demo", "RaftCluster", "lab", "demo", ready=True, leader="demo-0")

@@ -4,7 +4,7 @@ from contextlib import suppress
 
 from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects.contract import Connected, NotAsSaid, NotSent, Unanswered
-from faultlab.load.understanding import SILENT_NS, Understanding
+from faultlab.load.protocol_check import SILENT_NS, Understanding
 
 MEMBER = PeerAddress("m-0", "h")
 

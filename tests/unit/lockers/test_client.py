@@ -11,9 +11,9 @@ import pytest
 from faultlab.contract.locks import LockersConfig
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events
-from faultlab.lockers import client
-from faultlab.lockers.client import Client
-from faultlab.lockers.record import Recorder
+from faultlab.lock_clients import client
+from faultlab.lock_clients.client import Client
+from faultlab.lock_clients.record import Recorder
 from faultlab.locks import Hold, Unsure
 
 LEASE_S = 0.4

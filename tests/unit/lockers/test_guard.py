@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from faultlab.contract.locks import Contents, Kept, LockCounts
-from faultlab.guard import protocol
-from faultlab.guard.protocol import Guard, Nothing
+from faultlab.critical_section import protocol
+from faultlab.critical_section.protocol import Guard, Nothing
 from faultlab.runtime.hosted.protocol import Answer, Place, Request
 
 

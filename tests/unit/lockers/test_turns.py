@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab.lockers.turns import Turns
+from faultlab.lock_clients.time_slots import Turns
 
 LOCKS = [Turns((1, 10, 50), 2.0, turn, 4) for turn in range(4)]
 

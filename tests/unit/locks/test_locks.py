@@ -17,7 +17,7 @@ import pytest
 
 from faultlab.locks import Busy, Hold, Locker, LockError, Lost, Unsure, locker
 from faultlab.locks.etcd_client import EtcdClient
-from faultlab.locks.keeping import KeptHold
+from faultlab.locks.lease_renewal import KeptHold
 from faultlab.locks.servers import Servers
 
 from .servers import Relay, etcd, free_port, redis, store

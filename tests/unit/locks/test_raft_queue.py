@@ -10,9 +10,9 @@ import pytest
 import faultlab.locks.raft as module
 from faultlab.locks import Busy, Hold, Lost, Unsure
 from faultlab.locks.raft import RaftLock
-from faultlab.raft.commands import COMMANDS, prepare, prepare_transaction, stamp
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.commands import COMMANDS, prepare, prepare_transaction, stamp
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.runtime.resp.handler import Kind
 
 LEASE_S = 1.0

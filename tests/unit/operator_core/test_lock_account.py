@@ -8,7 +8,7 @@ import pytest
 from faultlab.contract.locks import Holding
 from faultlab.contract.observatory import Hold
 from faultlab.contract.run import MemberView, RunEvent
-from faultlab.guard.protocol import Guard, Nothing
+from faultlab.critical_section.protocol import Guard, Nothing
 from faultlab.history.events import Event, EventType
 from faultlab.history.operations import pair_events
 from faultlab.runtime.hosted.protocol import Place, Request

@@ -16,12 +16,12 @@ from operator import attrgetter
 import msgspec
 
 from faultlab.raft.checksum import crc32c
-from faultlab.raft.config import CoreConfig
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.core import Raft
+from faultlab.raft.core.config import CoreConfig
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, HardState, Message, SnapshotMeta, decode, encode
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.core.ready import CoreEvent, Ready
 from faultlab.raft.errors import Busy, NotLeader
-from faultlab.raft.messages import Entry, HardState, Message, SnapshotMeta, decode, encode
-from faultlab.raft.ready import CoreEvent, Ready
 
 TICK_MS = 10
 

@@ -4,10 +4,9 @@ import random
 
 import msgspec
 
-from faultlab.raft.config import CoreConfig
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.core import Raft
-from faultlab.raft.messages import (
+from faultlab.raft.core.config import CoreConfig
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import (
     Append,
     AppendResponse,
     Entry,
@@ -16,7 +15,8 @@ from faultlab.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
-from faultlab.raft.ready import Ready
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.core.ready import Ready
 
 ELECTION_TICKS = 10
 TICK_NS = 10_000_000

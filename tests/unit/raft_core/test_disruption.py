@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab.raft.messages import Heartbeat, HeartbeatResponse, VoteRequest, VoteResponse
+from faultlab.raft.core.messages import Heartbeat, HeartbeatResponse, VoteRequest, VoteResponse
 
 from .harness import TICK_MS, Cluster
 from .single import ELECTION_TICKS, append, lead, make, sent, sync, time_out, vote_request

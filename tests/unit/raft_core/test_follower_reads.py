@@ -2,13 +2,13 @@
 
 import pytest
 
-from faultlab.raft.core import Raft
-from faultlab.raft.messages import (
+from faultlab.raft.core.messages import (
     Heartbeat,
     HeartbeatResponse,
     ReadIndexRequest,
     ReadIndexResponse,
 )
+from faultlab.raft.core.raft import Raft
 
 from .harness import Cluster
 from .single import (

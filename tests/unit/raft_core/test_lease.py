@@ -2,14 +2,14 @@
 
 import pytest
 
-from faultlab.raft.core import Raft
-from faultlab.raft.messages import (
+from faultlab.raft.core.messages import (
     HardState,
     Heartbeat,
     HeartbeatResponse,
     VoteRequest,
     VoteResponse,
 )
+from faultlab.raft.core.raft import Raft
 
 from .harness import Cluster
 from .single import (

@@ -4,12 +4,12 @@ import itertools
 
 import pytest
 
-from faultlab.raft.configuration import Configuration
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.log import ENTRY_OVERHEAD_BYTES, RaftLog
+from faultlab.raft.core.messages import Entry, SnapshotMeta
+from faultlab.raft.core.progress import Progress
+from faultlab.raft.core.quorum import Quorum, majority
 from faultlab.raft.errors import BadState
-from faultlab.raft.log import ENTRY_OVERHEAD_BYTES, RaftLog
-from faultlab.raft.messages import Entry, SnapshotMeta
-from faultlab.raft.progress import Progress
-from faultlab.raft.quorum import Quorum, majority
 
 from .single import append, make
 

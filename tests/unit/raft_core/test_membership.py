@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab.raft.configuration import (
+from faultlab.raft.core.configuration import (
     Address,
     Configuration,
     decode_configuration,
@@ -10,9 +10,7 @@ from faultlab.raft.configuration import (
     id_at,
     name_of,
 )
-from faultlab.raft.core import Raft
-from faultlab.raft.errors import Busy, MalformedMessage, NotLeader
-from faultlab.raft.messages import (
+from faultlab.raft.core.messages import (
     Append,
     AppendResponse,
     Entry,
@@ -21,7 +19,9 @@ from faultlab.raft.messages import (
     VoteRequest,
     VoteResponse,
 )
-from faultlab.raft.quorum import Quorum
+from faultlab.raft.core.quorum import Quorum
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.errors import Busy, MalformedMessage, NotLeader
 
 from .harness import Cluster
 from .single import ELECTION_TICKS, accept, append, lead, make, sent, sync, time_out, vote_request

@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab.raft.messages import (
+from faultlab.raft.core.messages import (
     Append,
     HardState,
     Heartbeat,

@@ -2,9 +2,9 @@
 
 import pytest
 
+from faultlab.raft.core.log import ENTRY_OVERHEAD_BYTES
+from faultlab.raft.core.messages import Append, AppendResponse, Entry, Heartbeat, HeartbeatResponse
 from faultlab.raft.errors import Busy, MalformedMessage, NotLeader
-from faultlab.raft.log import ENTRY_OVERHEAD_BYTES
-from faultlab.raft.messages import Append, AppendResponse, Entry, Heartbeat, HeartbeatResponse
 
 from .harness import Cluster
 from .single import accept, append, lead, make, sent, sync, terms

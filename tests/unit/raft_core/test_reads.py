@@ -2,9 +2,9 @@
 
 import pytest
 
-from faultlab.raft.core import Raft
+from faultlab.raft.core.messages import Heartbeat, HeartbeatResponse
+from faultlab.raft.core.raft import Raft
 from faultlab.raft.errors import Busy, NotLeader
-from faultlab.raft.messages import Heartbeat, HeartbeatResponse
 
 from .harness import Cluster
 from .single import accept, append, lead, make, sync

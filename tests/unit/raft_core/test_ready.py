@@ -4,11 +4,9 @@ import random
 
 import pytest
 
-from faultlab.raft.config import CoreConfig
-from faultlab.raft.configuration import Address, Configuration
-from faultlab.raft.core import Raft
-from faultlab.raft.errors import BadState, MalformedMessage
-from faultlab.raft.messages import (
+from faultlab.raft.core.config import CoreConfig
+from faultlab.raft.core.configuration import Address, Configuration
+from faultlab.raft.core.messages import (
     Append,
     AppendResponse,
     Entry,
@@ -27,6 +25,8 @@ from faultlab.raft.messages import (
     decode,
     encode,
 )
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.errors import BadState, MalformedMessage
 
 from .harness import Cluster
 from .single import Clock, accept, append, lead, make, sync, vote_request

@@ -2,10 +2,8 @@
 
 import pytest
 
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.core import Raft
-from faultlab.raft.errors import MalformedMessage
-from faultlab.raft.messages import (
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import (
     Append,
     AppendResponse,
     HeartbeatResponse,
@@ -13,7 +11,9 @@ from faultlab.raft.messages import (
     SnapshotMeta,
     SnapshotResponse,
 )
-from faultlab.raft.ready import SnapshotChunkRequest
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.core.ready import SnapshotChunkRequest
+from faultlab.raft.errors import MalformedMessage
 
 from .single import accept, compacted, sync
 

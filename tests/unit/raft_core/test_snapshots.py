@@ -5,11 +5,9 @@ import random
 import pytest
 
 from faultlab.raft.checksum import crc32c
-from faultlab.raft.config import CoreConfig
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.core import Raft
-from faultlab.raft.errors import BadState, MalformedMessage
-from faultlab.raft.messages import (
+from faultlab.raft.core.config import CoreConfig
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import (
     Append,
     AppendResponse,
     Entry,
@@ -18,7 +16,9 @@ from faultlab.raft.messages import (
     SnapshotMeta,
     SnapshotResponse,
 )
-from faultlab.raft.ready import Ready
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.core.ready import Ready
+from faultlab.raft.errors import BadState, MalformedMessage
 
 from .harness import Cluster
 from .single import Clock, accept, append, compacted, lead, make, sent, sync, terms

@@ -2,10 +2,10 @@
 
 import pytest
 
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.core import Raft
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Heartbeat, HeartbeatResponse, TimeoutNow, VoteRequest, VoteResponse
+from faultlab.raft.core.raft import Raft
 from faultlab.raft.errors import Busy, NotLeader, UnsuitableTarget
-from faultlab.raft.messages import Heartbeat, HeartbeatResponse, TimeoutNow, VoteRequest, VoteResponse
 
 from .harness import TICK_MS, Cluster, Host
 from .single import ELECTION_TICKS, accept, append, lead, make, sent, sync, vote_request

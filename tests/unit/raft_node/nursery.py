@@ -70,7 +70,7 @@ def _serve(asked: socket.socket) -> None:
     import aiohttp.web  # noqa: F401
 
     import faultlab.raft.member
-    import faultlab.raft.replacing
+    import faultlab.raft.replacement
     import faultlab.runtime.admin
     import faultlab.runtime.metrics
     import faultlab.runtime.process  # noqa: F401

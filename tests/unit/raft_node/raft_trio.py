@@ -11,14 +11,14 @@ import msgspec
 
 from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.raft.assembly import assemble
-from faultlab.raft.commands import COMMANDS, prepare
-from faultlab.raft.host import Host
+from faultlab.raft.core.messages import InstallSnapshot, decode, encode
 from faultlab.raft.identity import choose_identity
-from faultlab.raft.messages import InstallSnapshot, decode, encode
-from faultlab.raft.node import RAFT_CHANNEL, RaftNode
+from faultlab.raft.kv.commands import COMMANDS, prepare
+from faultlab.raft.node.events import Watch
+from faultlab.raft.node.host import Host
+from faultlab.raft.node.raft_node import RAFT_CHANNEL, RaftNode
 from faultlab.raft.settings import core_config
 from faultlab.raft.storage.errors import DamagedLog
-from faultlab.raft.watch import Watch
 from faultlab.runtime.files import RealFiles
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind

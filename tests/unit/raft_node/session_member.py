@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from faultlab.raft.commands import COMMANDS, prepare, stamp
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.command_validation import is_read
+from faultlab.raft.kv.commands import COMMANDS, prepare, stamp
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.raft.rules import Rule
-from faultlab.raft.vetting import is_read
 
 
 def encoded(*args: str | bytes | int, now_ms: int = 0, user: str = "") -> bytes:

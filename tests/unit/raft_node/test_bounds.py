@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 import pytest
 from raft_trio import Answer, Trio
 
-from faultlab.raft import node as node_module
-from faultlab.raft import requests as requests_module
-from faultlab.raft import snapshotting
+from faultlab.raft.node import raft_node as node_module
+from faultlab.raft.node import requests as requests_module
+from faultlab.raft.node import snapshotting
 from faultlab.runtime.resp.handler import Kind
 
 if TYPE_CHECKING:

@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from faultlab.raft.commands import MAX_KEY_BYTES, MAX_VALUE_BYTES
+from faultlab.raft.kv.commands import MAX_KEY_BYTES, MAX_VALUE_BYTES
 
 if TYPE_CHECKING:
     from conftest import Cluster

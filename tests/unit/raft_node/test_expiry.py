@@ -6,11 +6,11 @@ from typing import Any
 import pytest
 from raft_trio import Trio
 
-from faultlab.raft.commands import COMMANDS, prepare, stamp
-from faultlab.raft.data import keyspace
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry
-from faultlab.raft.vetting import is_read
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.command_validation import is_read
+from faultlab.raft.kv.commands import COMMANDS, prepare, stamp
+from faultlab.raft.kv.data import keyspace
+from faultlab.raft.kv.store import KeyValueStore
 
 MakeTrio = Callable[..., Trio]
 

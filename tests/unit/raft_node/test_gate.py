@@ -6,13 +6,13 @@ import msgspec
 import pytest
 from raft_trio import Trio
 
-from faultlab.raft.commands import COMMANDS, prepare
-from faultlab.raft.data.table import INSTRUCTIONS, LANGUAGE
+from faultlab.raft.core.messages import Append, Entry, HeartbeatResponse, decode, encode
 from faultlab.raft.errors import NewerVersion
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Append, Entry, HeartbeatResponse, decode, encode
-from faultlab.raft.node import RaftNode
-from faultlab.raft.vetting import needed_language
+from faultlab.raft.kv.command_validation import needed_language
+from faultlab.raft.kv.commands import COMMANDS, prepare
+from faultlab.raft.kv.data.table import INSTRUCTIONS, LANGUAGE
+from faultlab.raft.kv.store import KeyValueStore
+from faultlab.raft.node.raft_node import RaftNode
 
 MakeTrio = Callable[..., Trio]
 

@@ -8,7 +8,7 @@ import pytest
 from raft_trio import Trio
 
 from faultlab.contract.member import PeerAddress, RaftConfig
-from faultlab.raft.configuration import Configuration
+from faultlab.raft.core.configuration import Configuration
 from faultlab.raft.identity import Identity, IdentityRefused, choose_identity, first_configuration
 from faultlab.raft.storage.store import open_storage
 from faultlab.runtime.files import RealFiles

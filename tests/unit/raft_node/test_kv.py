@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from faultlab.raft.commands import COMMANDS, MAX_KEY_BYTES, MAX_VALUE_BYTES, prepare
-from faultlab.raft.kv import MAX_REPLY_BYTES, KeyValueStore
-from faultlab.raft.messages import Entry
-from faultlab.raft.vetting import is_read
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.command_validation import is_read
+from faultlab.raft.kv.commands import COMMANDS, MAX_KEY_BYTES, MAX_VALUE_BYTES, prepare
+from faultlab.raft.kv.store import MAX_REPLY_BYTES, KeyValueStore
 
 
 class Member:
@@ -106,7 +106,7 @@ def test_a_list_is_there_for_commands_of_any_type(member: Member) -> None:
 
 
 def test_a_list_is_bounded(member: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("faultlab.raft.data.lists.MAX_LIST_BYTES", 100)
+    monkeypatch.setattr("faultlab.raft.kv.data.lists.MAX_LIST_BYTES", 100)
     assert "the list would be longer" in member.run("RPUSH", "l", "x" * 200)
     assert member.run("EXISTS", "l") == 0
     assert member.run("RPUSH", "l", "x" * 60) == 1

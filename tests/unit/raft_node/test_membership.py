@@ -7,8 +7,8 @@ from collections.abc import Iterable
 import pytest
 
 from faultlab.contract.member import MembershipRequest, PeerAddress, PeerProgress
-from faultlab.raft.configuration import Configuration, name_of
-from faultlab.raft.membership import (
+from faultlab.raft.core.configuration import Configuration, name_of
+from faultlab.raft.node.membership import (
     Blocked,
     Goal,
     HandOver,

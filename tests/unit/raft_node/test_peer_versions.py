@@ -6,7 +6,7 @@ from pathlib import Path
 import msgspec
 from raft_trio import Disk, Loop
 
-from faultlab.raft.data.table import LANGUAGE
+from faultlab.raft.kv.data.table import LANGUAGE
 from faultlab.raft.peer_versions import FILE, PeerVersions
 from faultlab.runtime.files import RealFiles
 from faultlab.runtime.peers.handshake import Challenge

@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 
 from faultlab.contract.member import PeerAddress, RaftConfig
-from faultlab.raft import replacing
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.messages import Entry, HardState
+from faultlab.raft import replacement
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, HardState
 from faultlab.raft.storage.store import open_storage
 from faultlab.runtime.files import RealFiles
 
@@ -194,7 +194,7 @@ def test_a_replacement_that_finds_no_leader_says_so_and_hears_ctrl_c(tmp_path: P
 
 @pytest.mark.parametrize("answer", [b"-ERR what?\r\n", b"HTTP/1.0 200 OK\r\n\r\n<html>"])
 def test_what_is_no_admin_port_is_named(answer: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(replacing, "_PATIENCE_S", 0.1)
+    monkeypatch.setattr(replacement, "_PATIENCE_S", 0.1)
     with socket.create_server(("127.0.0.1", 0)) as stranger:
 
         def serve() -> None:
@@ -208,6 +208,6 @@ def test_what_is_no_admin_port_is_named(answer: bytes, monkeypatch: pytest.Monke
         threading.Thread(target=serve, daemon=True).start()
         port = stranger.getsockname()[1]
         members = (PeerAddress("demo-0", "127.0.0.1"), PeerAddress("demo-1", "127.0.0.1", admin_port=port))
-        with pytest.raises(replacing.NotReplaced, match=f"127.0.0.1:{port} is no member's adminPort"):
-            replacing.replace(RaftConfig("demo", members), "demo-0")
+        with pytest.raises(replacement.NotReplaced, match=f"127.0.0.1:{port} is no member's adminPort"):
+            replacement.replace(RaftConfig("demo", members), "demo-0")
         stranger.shutdown(socket.SHUT_RDWR)

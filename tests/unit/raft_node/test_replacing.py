@@ -15,7 +15,7 @@ from faultlab.contract.member import (
     PeerAddress,
     RaftConfig,
 )
-from faultlab.raft import replacing
+from faultlab.raft import replacement
 
 if TYPE_CHECKING:
     from conftest import Cluster
@@ -117,8 +117,8 @@ def test_an_id_counts_only_once_it_cannot_be_lost_with_its_leader(monkeypatch: p
         return MembershipReply(False, configuration, "c to catch up", committed)
 
     replies = [reply("c", True), reply("c#17", False), None, reply("c#21", True)]
-    cluster = replacing._Cluster(RaftConfig(cluster="t", members=members), "c")
-    monkeypatch.setattr(replacing, "_RETRY_S", 0)
+    cluster = replacement._Cluster(RaftConfig(cluster="t", members=members), "c")
+    monkeypatch.setattr(replacement, "_RETRY_S", 0)
     monkeypatch.setattr(cluster, "_ask", lambda _request: replies.pop(0))
     assert cluster.ask_until_new(MembershipRequest(members, ("c",)), ["c"]) == {"c": "c#21"}
 
@@ -130,7 +130,7 @@ def test_without_a_majority_of_the_others_nobody_is_replaced(make_cluster: MakeC
     cluster.kill(1)
     cluster.wait_for("the leader steps down", lambda: cluster.status(0)["role"] != "leader")
     program = (
-        "import faultlab.raft.replacing as r; r._PATIENCE_S = 1.0\nfrom faultlab.node import main; main()"
+        "import faultlab.raft.replacement as r; r._PATIENCE_S = 1.0\nfrom faultlab.node import main; main()"
     )
     cluster.config_path(2).write_text(cluster.config_path(0).read_text().replace("data-0", "data-2"))
     done = subprocess.run(

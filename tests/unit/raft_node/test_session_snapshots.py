@@ -5,10 +5,10 @@ import threading
 import pytest
 from session_member import Member, copy_of, encoded
 
+from faultlab.raft.core.messages import Entry, EntryKind
 from faultlab.raft.errors import BadState, NewerVersion
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry, EntryKind
-from faultlab.raft.store_snapshot import MAGIC, SLICE_BYTES, read_chunks
+from faultlab.raft.kv.snapshot import MAGIC, SLICE_BYTES, read_chunks
+from faultlab.raft.kv.store import KeyValueStore
 
 
 @pytest.fixture

@@ -9,12 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 from session_member import Member, copy_of, encoded
 
-from faultlab.raft import sessions as sessions_module
-from faultlab.raft.commands import COMMANDS, UNSTAMPED, prepare, stamp, unwrap
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry
-from faultlab.raft.sessions import DEFAULT_TTL_MS, KEPT_REPLIES, MAX_TTL_MS
-from faultlab.raft.vetting import is_read
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv import sessions as sessions_module
+from faultlab.raft.kv.command_validation import is_read
+from faultlab.raft.kv.commands import COMMANDS, UNSTAMPED, prepare, stamp, unwrap
+from faultlab.raft.kv.sessions import DEFAULT_TTL_MS, KEPT_REPLIES, MAX_TTL_MS
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.runtime.resp.handler import MAX_USER_BYTES
 
 

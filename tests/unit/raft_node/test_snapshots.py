@@ -11,8 +11,8 @@ import msgspec
 import pytest
 from raft_trio import Trio
 
-from faultlab.raft.messages import InstallSnapshot
-from faultlab.raft.node import RaftNode
+from faultlab.raft.core.messages import InstallSnapshot
+from faultlab.raft.node.raft_node import RaftNode
 from faultlab.raft.storage import snapshots as storage_snapshots
 from faultlab.raft.storage.errors import DamagedLog
 from faultlab.runtime.files import File, RealFiles

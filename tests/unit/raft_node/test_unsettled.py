@@ -7,8 +7,8 @@ import pytest
 from raft_trio import HOST, Trio
 
 from faultlab.contract.member import PeerAddress
-from faultlab.raft.membership import Blocked, Goal, HandOver, Reached
-from faultlab.raft.node import RaftNode
+from faultlab.raft.node.membership import Blocked, Goal, HandOver, Reached
+from faultlab.raft.node.raft_node import RaftNode
 
 ELECTION_TICKS = 50
 """An election timeout, at the trio's 10 ms a tick."""

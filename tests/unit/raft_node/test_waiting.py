@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
-from faultlab.raft.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, ForwardDesk, Forwarder
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry
-from faultlab.raft.proposals import Proposals
-from faultlab.raft.waiting_reads import WaitingReads
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.store import KeyValueStore
+from faultlab.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, ForwardDesk, Forwarder
+from faultlab.raft.node.proposals import Proposals
+from faultlab.raft.node.waiting_reads import WaitingReads
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
@@ -180,7 +180,7 @@ def test_what_was_never_sent_is_a_definite_failure(connected: bool, code: str) -
 
 
 def test_more_outstanding_than_the_bound_is_busy(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("faultlab.raft.forwarding.MAX_OUTSTANDING", 3)
+    monkeypatch.setattr("faultlab.raft.node.forwarding.MAX_OUTSTANDING", 3)
     forwarder, answers = forwarder_over(FakeLink()), [Answer() for _ in range(4)]
     forwarder.forward("demo-1", [(Kind.WRITE, SET_K_V, answer) for answer in answers[:3]], 10)
     forwarder.forward("demo-1", [(Kind.WRITE, SET_K_V, answers[3])], 10)

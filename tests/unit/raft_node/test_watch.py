@@ -5,10 +5,10 @@ from typing import get_args
 import pytest
 
 from faultlab.contract.member import MemberEvent
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry
-from faultlab.raft.ready import CoreEvent, CoreEventType
-from faultlab.raft.watch import MIN_STRIDE, Watch
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.core.ready import CoreEvent, CoreEventType
+from faultlab.raft.kv.store import KeyValueStore
+from faultlab.raft.node.events import MIN_STRIDE, Watch
 
 
 class FakeClock:

@@ -10,7 +10,7 @@ import pytest
 
 STARTER = """
 import os, subprocess, sys, threading, time
-from faultlab.runtime.descendants import end_descendants_with_me
+from faultlab.runtime.child_cleanup import end_descendants_with_me
 
 end_descendants_with_me()
 end_descendants_with_me()

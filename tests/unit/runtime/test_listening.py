@@ -13,7 +13,7 @@ import pytest
 from faultlab.contract.addresses import host_port, url_host
 from faultlab.contract.member import PeerAddress
 from faultlab.load.main import page_host
-from faultlab.raft.commands import COMMANDS
+from faultlab.raft.kv.commands import COMMANDS
 from faultlab.runtime.admin import AdminServer
 from faultlab.runtime.peers.transport import PeerTransport
 from faultlab.runtime.resp.server import RespServer

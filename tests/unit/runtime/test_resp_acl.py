@@ -10,13 +10,13 @@ from pathlib import Path
 import hiredis
 import pytest
 
-from faultlab.raft.commands import COMMANDS, confine, prepare, stamp, unwrap
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry
-from faultlab.raft.vetting import is_read
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.command_validation import is_read
+from faultlab.raft.kv.commands import COMMANDS, confine, prepare, stamp, unwrap
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.runtime.errors import ConfigError
 from faultlab.runtime.resp.acl import AccessControl
-from faultlab.runtime.resp.caller import MAX_FAILED_LOGINS
+from faultlab.runtime.resp.client_state import MAX_FAILED_LOGINS
 from faultlab.runtime.resp.handler import MAX_USER_BYTES, CommandSpec, Kind, Slot
 from faultlab.runtime.resp.server import RespServer
 

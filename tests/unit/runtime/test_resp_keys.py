@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from faultlab.raft.data import key_index, listing
+from faultlab.raft.kv.data import key_index, listing
 from faultlab.runtime.resp.acl import AccessControl
 
 from .test_resp_acl import Applied, code, logged_in, serving, user

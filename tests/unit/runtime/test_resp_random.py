@@ -10,7 +10,7 @@ import re
 
 import pytest
 
-from faultlab.raft.commands import prepare_transaction
+from faultlab.raft.kv.commands import prepare_transaction
 from faultlab.runtime.resp.encoder import encode
 
 from ..sharding.router.shard_world import World

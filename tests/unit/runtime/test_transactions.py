@@ -7,7 +7,7 @@ from pathlib import Path
 import hiredis
 import pytest
 
-from faultlab.raft.commands import prepare_transaction
+from faultlab.raft.kv.commands import prepare_transaction
 from faultlab.runtime.resp import transaction
 from faultlab.runtime.resp.acl import AccessControl
 from faultlab.runtime.resp.handler import CommandSpec

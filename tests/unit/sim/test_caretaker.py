@@ -3,12 +3,12 @@
 import msgspec
 import pytest
 
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.quorum import majority
-from faultlab.sim.raft.caretaker import Caretaker
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.quorum import majority
 from faultlab.sim.raft.options import Options
 from faultlab.sim.raft.plan import draw_plan
 from faultlab.sim.raft.run import Trial, draw
+from faultlab.sim.raft.supervisor import Caretaker
 from faultlab.sim.raft.world import SimWorld
 from faultlab.sim.streams import Streams
 

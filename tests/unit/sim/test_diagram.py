@@ -3,7 +3,7 @@
 import itertools
 import json
 
-from faultlab.raft.messages import Append, Entry, Heartbeat, encode
+from faultlab.raft.core.messages import Append, Entry, Heartbeat, encode
 from faultlab.sim.diagram import Headline, diagram_data, render
 from faultlab.sim.loop import MS
 from faultlab.sim.raft.words import SPEECH

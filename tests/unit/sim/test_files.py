@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from faultlab.sim.files import SECTOR_BYTES, PowerCut, SimFiles
+from faultlab.sim.hardware.files import SECTOR_BYTES, PowerCut, SimFiles
 from faultlab.sim.raft.damage import damage
 
 FOLDER = Path("/data")

@@ -2,7 +2,7 @@
 
 import random
 
-from faultlab.sim.clocks import MachineClock
+from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.loop import MS, Loop
 from faultlab.sim.streams import Streams
 

@@ -2,8 +2,8 @@
 
 import random
 
+from faultlab.sim.hardware.network import Network, NetworkOptions
 from faultlab.sim.loop import MS, Loop
-from faultlab.sim.network import Network, NetworkOptions
 from faultlab.sim.topologies import draw_cut
 
 

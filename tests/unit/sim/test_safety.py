@@ -2,10 +2,10 @@
 
 import pytest
 
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.messages import Entry, HardState, SnapshotMeta
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, HardState, SnapshotMeta
 from faultlab.raft.storage.store import Recovered
-from faultlab.sim.raft.safety import Safety, ShadowLog
+from faultlab.sim.raft.checks.safety import Safety, ShadowLog
 
 THREE = Configuration(("a", "b", "c"))
 

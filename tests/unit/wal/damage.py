@@ -10,11 +10,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.messages import Entry, HardState, SnapshotMeta
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, HardState, SnapshotMeta
 from faultlab.raft.storage.groups import MAGIC, SECTOR_BYTES
 from faultlab.raft.storage.store import Recovered, Storage, StorageSettings, open_storage
-from faultlab.sim.files import SimFiles
+from faultlab.sim.hardware.files import SimFiles
 
 KINDS = ("cut", "torn", "zeroed", "flipped", "reordered", "duplicated")
 PLACES = ("beyond", "before", "last", "sealed", "segment start", "snapshot")

@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 from damage import KINDS, PLACES, SEEDS_EACH, make_case
 
-from faultlab.raft.messages import Entry, HardState
+from faultlab.raft.core.messages import Entry, HardState
 from faultlab.raft.storage.errors import DamagedLog
 
 CASES = [(kind, where, seed) for kind in KINDS for where in PLACES for seed in range(SEEDS_EACH)]

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from faultlab.raft.messages import Entry, HardState, SnapshotMeta
+from faultlab.raft.core.messages import Entry, HardState, SnapshotMeta
 from faultlab.raft.storage.errors import DirectoryUnusable
 from faultlab.raft.storage.snapshots import SnapshotWriter
 from faultlab.raft.storage.store import StorageSettings, open_storage
 from faultlab.runtime.disk import EXIT_DISK_FAILED, DiskThread
 from faultlab.runtime.files import RealFile, RealFiles
-from faultlab.sim.files import Inode, PowerCut, SimFiles
+from faultlab.sim.hardware.files import Inode, PowerCut, SimFiles
 
 FILES = RealFiles()
 SMALL = StorageSettings(16384, 4096)

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.messages import Entry, HardState, SnapshotMeta
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, HardState, SnapshotMeta
 from faultlab.raft.storage.store import Recovered, Storage, StorageSettings, open_storage
-from faultlab.sim.files import Inode, PowerCut, SimFiles
+from faultlab.sim.hardware.files import Inode, PowerCut, SimFiles
 
 DATA = Path("/data")
 BOOTSTRAP = Configuration(voters=("demo-0", "demo-1", "demo-2"))

@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.messages import Entry, HardState, SnapshotMeta
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, HardState, SnapshotMeta
 from faultlab.raft.rules import Rule
 from faultlab.raft.storage.directories import ids_of, is_initialised, remove_older, segments_in, snapshots_in
 from faultlab.raft.storage.errors import DamagedLog, DirectoryInUse, DirectoryUnusable, ForeignLog
 from faultlab.raft.storage.groups import SECTOR_BYTES
 from faultlab.raft.storage.store import Recovered, Storage, StorageSettings, open_storage
 from faultlab.runtime.files import FileSystem, RealFiles
-from faultlab.sim.files import SimFiles
+from faultlab.sim.hardware.files import SimFiles
 
 DATA = Path("/data")
 BOOTSTRAP = Configuration(voters=("demo-0", "demo-1", "demo-2"))

@@ -12,8 +12,8 @@ from damage import KINDS, MEMBER_DIR, PLACES, Now, make_case
 from typer.testing import CliRunner, Result
 
 from faultlab.contract.member import EXIT_DATA
-from faultlab.raft.configuration import Address, Configuration, encode_configuration
-from faultlab.raft.messages import Entry, EntryKind, HardState, SnapshotMeta
+from faultlab.raft.core.configuration import Address, Configuration, encode_configuration
+from faultlab.raft.core.messages import Entry, EntryKind, HardState, SnapshotMeta
 from faultlab.raft.storage import inspection
 from faultlab.raft.storage.inspection import look
 from faultlab.raft.storage.store import Storage, StorageSettings, open_storage

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 import msgspec
 
 from faultlab.checker.explain import in_words
-from faultlab.checker.models import Model
+from faultlab.checker.models.base import Model
 from faultlab.history.operations import Operation
 
 _BUDGET = 2_000

@@ -4,21 +4,21 @@ import time
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from faultlab.checker.append import AppendModel
 from faultlab.checker.causes import likely_cause
 from faultlab.checker.errors import UnknownModelError
 from faultlab.checker.explain import explain, operations_of
-from faultlab.checker.fenced import FencedMutexModel
-from faultlab.checker.kv import KvModel
-from faultlab.checker.mixed import MixedModel
-from faultlab.checker.models import Model, MutexModel, RegisterModel, Search
+from faultlab.checker.models.append import AppendModel
+from faultlab.checker.models.base import Model, MutexModel, RegisterModel, Search
+from faultlab.checker.models.fenced import FencedMutexModel
+from faultlab.checker.models.kv import KvModel
+from faultlab.checker.models.mixed import MixedModel
+from faultlab.checker.models.stale import StaleReadsModel
+from faultlab.checker.models.write_once import WriteOnceModel
 from faultlab.checker.order import certain_times, in_order_of_lines, is_open, overlaps
 from faultlab.checker.owners import OwnerAwareMutexModel, foreign_release
 from faultlab.checker.partition import partition
 from faultlab.checker.result import CheckResult, Verdict
-from faultlab.checker.stale import StaleReadsModel
 from faultlab.checker.window import Window, find_window
-from faultlab.checker.write_once import WriteOnceModel
 from faultlab.contract.locks import CONTENTS, LOST, WAIT
 from faultlab.history.events import Event
 from faultlab.history.keyed import with_keys

@@ -3,7 +3,7 @@
 from collections.abc import Hashable, Sequence
 from typing import NamedTuple
 
-from faultlab.checker.models import Model
+from faultlab.checker.models.base import Model
 from faultlab.checker.order import links
 from faultlab.checker.values import in_json
 from faultlab.history.operations import Operation

@@ -7,10 +7,10 @@ After `info` a client continues as another process. So once an acquire or a hold
 from collections.abc import Hashable, Sequence
 from typing import Any, Final, NamedTuple
 
-from faultlab.checker.fenced import FencedMutexModel
-from faultlab.checker.models import Search, lock_keys
+from faultlab.checker.models.base import Search, lock_keys
+from faultlab.checker.models.fenced import FencedMutexModel
 from faultlab.checker.order import links
-from faultlab.checker.states import Call, StateSearch
+from faultlab.checker.search.states import Call, StateSearch
 from faultlab.history.operations import Operation
 
 _FREE: Final = "free"

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from faultlab.checker.models import Model
+from faultlab.checker.models.base import Model
 from faultlab.history.operations import Operation
 
 

@@ -23,7 +23,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from faultlab.checker.models import Model
+from faultlab.checker.models.base import Model
 from faultlab.history.operations import Operation
 
 _CHECK_BUDGET = 100_000

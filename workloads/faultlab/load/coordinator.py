@@ -36,13 +36,13 @@ from faultlab.contract.load import (
 )
 from faultlab.contract.load_timeline import ErrorCount
 from faultlab.history.events import Event, encode_event
-from faultlab.load import errors
+from faultlab.load.change_log import Witness
 from faultlab.load.main import problem_of
 from faultlab.load.recorder import merge_paces, merge_windows
 from faultlab.load.reports import WorkerReport, failed_if_dead, report_of
+from faultlab.load.stats import errors
+from faultlab.load.stats.ticks import AllTicks, Tick, Ticker
 from faultlab.load.steering import Steering
-from faultlab.load.ticks import AllTicks, Tick, Ticker
-from faultlab.load.witness import Witness
 from faultlab.load.worker import Worker, history_path
 
 log = logging.getLogger("faultlab.load")

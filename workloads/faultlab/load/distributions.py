@@ -12,7 +12,7 @@ from itertools import accumulate
 from typing import Final, Protocol
 
 from faultlab.contract.load import Distribution, Keys
-from faultlab.load.choosing import chooser
+from faultlab.load.weighted_choice import chooser
 
 GOLDEN: Final = 0.618033988749895
 """Going on by this part of a circle, one comes to places that are far from all of the last ones."""

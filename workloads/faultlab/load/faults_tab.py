@@ -16,7 +16,7 @@ from locust.web import WebUI
 from faultlab.contract.load_timeline import LOAD_ID, MOST_NEWS_BYTES, LabNews
 from faultlab.contract.observatory import TICK_MS, Load
 from faultlab.load.coordinator import Coordinator
-from faultlab.load.timeline import Timeline
+from faultlab.load.stats.timeline import Timeline
 
 TAB: Final = {"title": "Faults", "key": "faults"}
 SCRIPT: Final = b'<script type="module" src="./faultlab/page/tab.js"></script>'

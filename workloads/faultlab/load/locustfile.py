@@ -18,7 +18,7 @@ from faultlab.load.client import Client
 from faultlab.load.coordinator import Coordinator
 from faultlab.load.dialects import DIALECTS
 from faultlab.load.faults_tab import FaultsTab
-from faultlab.load.successes import EVERY_S, Successes
+from faultlab.load.stats.successes import EVERY_S, Successes
 
 log = logging.getLogger("faultlab.load")
 

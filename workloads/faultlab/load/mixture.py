@@ -11,8 +11,8 @@ import msgspec
 
 from faultlab.contract.load import Keys, Mix
 from faultlab.history.events import Event
-from faultlab.load.choosing import chooser
 from faultlab.load.distributions import DISTRIBUTIONS
+from faultlab.load.weighted_choice import chooser
 from faultlab.load.workloads import WORKLOADS
 from faultlab.load.workloads.contract import READ, Answer, Invocation, Keyspace, Way, Workload
 

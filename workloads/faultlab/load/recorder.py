@@ -15,7 +15,7 @@ import msgspec
 from faultlab.contract.load import LATENCY_BOUNDS_S, PROCESSES_PER_WORKER, LoadPace, LoadWindow
 from faultlab.history.events import Event, EventType, encode_event
 from faultlab.history.operations import UNEQUAL
-from faultlab.load.errors import Errors
+from faultlab.load.stats.errors import Errors
 from faultlab.load.workloads.contract import Invocation
 
 BUSY = "BUSY"

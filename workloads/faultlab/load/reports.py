@@ -5,8 +5,8 @@ import os
 import msgspec
 
 from faultlab.contract.load import LoadPace, LoadWindow
-from faultlab.load.errors import ErrorTotal
-from faultlab.load.ticks import Tick
+from faultlab.load.stats.errors import ErrorTotal
+from faultlab.load.stats.ticks import Tick
 from faultlab.load.worker import Worker
 
 

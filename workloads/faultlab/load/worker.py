@@ -17,9 +17,9 @@ from faultlab.load.dialects.contract import Connect
 from faultlab.load.final_read import FinalRead, Together, one_by_one
 from faultlab.load.login import read_login
 from faultlab.load.mixture import Mixture
+from faultlab.load.protocol_check import Understanding
 from faultlab.load.recorder import Recorder
 from faultlab.load.schedule import Schedule
-from faultlab.load.understanding import Understanding
 from faultlab.load.workloads.contract import Invocation
 
 LONGEST_SLEEP_S = 0.25

@@ -6,13 +6,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from faultlab.contract.member import RaftConfig
+from faultlab.raft.core.config import CoreConfig
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.files import FileSystem
 
-from .config import CoreConfig
-from .core import Raft
 from .identity import Identity, first_configuration
-from .kv import KeyValueStore
 from .rules import rule_named
 from .settings import core_config, storage_settings
 from .storage.log_writer import StorageSettings

@@ -12,11 +12,11 @@ from typing import Literal
 import msgspec
 
 from faultlab.contract.member import RaftConfig
+from faultlab.raft.core.configuration import Configuration, NodeId
+from faultlab.raft.node.membership import address_of
 from faultlab.runtime.files import FileSystem
 
-from .configuration import Configuration, NodeId
 from .errors import RaftError
-from .membership import address_of
 from .storage.directories import age_of, ids_of, is_initialised
 
 

@@ -12,6 +12,12 @@ from typing import TYPE_CHECKING, NoReturn
 
 from faultlab import __version__
 from faultlab.contract.member import EXIT_DATA, MemberEvent, RaftConfig, RaftStatus
+from faultlab.raft.admin_commands import Orders, proof_of
+from faultlab.raft.kv.commands import COMMANDS, confine, prepare, prepare_transaction, unwrap
+from faultlab.raft.kv.data.table import LANGUAGE
+from faultlab.raft.node.events import Watch
+from faultlab.raft.node.host import Host
+from faultlab.raft.node.raft_node import RaftNode
 from faultlab.runtime.clock import Clock, SystemClock
 from faultlab.runtime.disk import DiskThread
 from faultlab.runtime.files import RealFiles
@@ -25,18 +31,12 @@ from faultlab.runtime.resp.server import RespServer
 from faultlab.runtime.ticker import Ticker
 
 from .assembly import assemble
-from .commands import COMMANDS, confine, prepare, prepare_transaction, unwrap
-from .data.table import LANGUAGE
-from .host import Host
 from .identity import choose_identity
-from .node import RaftNode
-from .orders import Orders, proof_of
 from .peer_versions import PeerVersions
 from .settings import TICKS_PER_HEARTBEAT, check_config, tick_s
 from .status import counters_of, gauges_of, info_of, not_ready, status_of
 from .storage.directories import remove_older
 from .storage.errors import StorageError
-from .watch import Watch
 
 if TYPE_CHECKING:
     from faultlab.runtime.admin import AdminServer

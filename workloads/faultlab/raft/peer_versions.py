@@ -12,11 +12,10 @@ from pathlib import Path
 
 import msgspec
 
+from faultlab.raft.core.configuration import NodeId, name_of
+from faultlab.raft.kv.data.table import LANGUAGE
 from faultlab.runtime.disk import DiskQueue
 from faultlab.runtime.files import FileSystem
-
-from .configuration import NodeId, name_of
-from .data.table import LANGUAGE
 
 log = logging.getLogger("faultlab.raft")
 

@@ -3,12 +3,12 @@
 import logging
 
 from faultlab.contract.member import PeerAddress, RaftConfig
+from faultlab.raft.core.config import CoreConfig
+from faultlab.raft.core.configuration import NodeId
+from faultlab.raft.kv.data.table import LANGUAGE
+from faultlab.raft.node.membership import MAX_MEMBERS, check_addresses
 from faultlab.runtime.errors import ConfigError
 
-from .config import CoreConfig
-from .configuration import NodeId
-from .data.table import LANGUAGE
-from .membership import MAX_MEMBERS, check_addresses
 from .rules import RULES, rule_named
 from .storage.log_writer import StorageSettings
 

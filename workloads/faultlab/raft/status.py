@@ -4,11 +4,11 @@ from collections.abc import Iterable
 
 from faultlab import __version__
 from faultlab.contract.member import ConfigurationStatus, MemberIdentity, RaftStatus
+from faultlab.raft.core.configuration import NodeId, name_of
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.kv.data.table import LANGUAGE
+from faultlab.raft.node.raft_node import RaftNode
 
-from .configuration import NodeId, name_of
-from .core import Raft
-from .data.table import LANGUAGE
-from .node import RaftNode
 from .storage.store import Storage
 
 

@@ -1,6 +1,6 @@
 """Why a shard cannot be served, for error replies and for a node's status."""
 
-from faultlab.raft.quorum import majority
+from faultlab.raft.core.quorum import majority
 from faultlab.runtime.resp.encoder import error_line
 
 from .directory.maps import Maps

@@ -2,7 +2,7 @@
 
 Without transactions and sessions, which would rest on the log of one shard, while keys pass from one to
 another. What concerns one key is prepared as in a RaftCluster; what may concern several shards is `Wide`, and
-goes to router/gather.py.
+goes to router/scatter_gather.py.
 """
 
 from collections.abc import Callable, Mapping
@@ -10,9 +10,9 @@ from types import MappingProxyType
 
 import msgspec
 
-from faultlab.raft import commands as raft
-from faultlab.raft.data import table
-from faultlab.raft.data.instruction import (
+from faultlab.raft.kv import commands as raft
+from faultlab.raft.kv.data import table
+from faultlab.raft.kv.data.instruction import (
     KEY_TOO_LONG,
     MAX_KEY_BYTES,
     NOT_AN_INTEGER,
@@ -24,12 +24,12 @@ from faultlab.raft.data.instruction import (
 )
 from faultlab.runtime.resp.encoder import error_line
 from faultlab.runtime.resp.handler import CommandSpec, Kind
+from faultlab.sharding.router.cross_shard import Wide
+from faultlab.sharding.router.scans.ranges import END, start_of
+from faultlab.sharding.router.scatter_gather import COUNT_IN_SLOT, PLEASANTRIES
 
 from .placement.space import SLOTS
 from .router.cluster import SUBCOMMANDS
-from .router.gather import COUNT_IN_SLOT, PLEASANTRIES
-from .router.ranges import END, start_of
-from .router.wide import Wide
 from .store.shard_store import MAX_RANGE_KEYS
 
 DEFAULT_LIMIT = 1000

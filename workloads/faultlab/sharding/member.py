@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, NoReturn
 from faultlab import __version__
 from faultlab.contract.member import EXIT_DATA, MemberEvent, PeerAddress
 from faultlab.contract.sharding import ShardsConfig, ShardsStatus
+from faultlab.raft.admin_commands import proof_of
 from faultlab.raft.errors import RaftError
-from faultlab.raft.orders import proof_of
 from faultlab.raft.storage.errors import StorageError
 from faultlab.raft.storage.store import random_uuid
 from faultlab.runtime.clock import SystemClock
@@ -27,14 +27,14 @@ from faultlab.runtime.process import EXIT_BROKEN, end_broken, end_refused
 from faultlab.runtime.resp.acl import AccessControl
 from faultlab.runtime.resp.server import RespServer
 from faultlab.runtime.ticker import Ticker
+from faultlab.sharding.directory.admin_commands import StoreOrders
+from faultlab.sharding.router.endpoints import Door, MapDoor, Sections
+from faultlab.sharding.router.scatter_gather import Gatherer
 
-from .directory.orders import StoreOrders
 from .groups.shared_log import open_shared_log
 from .node import TICKS_PER_HEARTBEAT, ShardNode, Under
 from .placement.shard_map import DIRECTORY
 from .replacement import disks
-from .router.door import Door, MapDoor, Sections
-from .router.gather import Gatherer
 from .router.topology import map_port
 from .settings import check_config
 from .status import not_ready, status_of

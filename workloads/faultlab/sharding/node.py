@@ -12,10 +12,10 @@ import msgspec
 
 from faultlab.contract.member import RaftConfig
 from faultlab.contract.sharding import ShardsConfig
-from faultlab.raft.config import CoreConfig
-from faultlab.raft.configuration import Configuration, name_of
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.node import RAFT_CHANNEL
+from faultlab.raft.core.config import CoreConfig
+from faultlab.raft.core.configuration import Configuration, name_of
+from faultlab.raft.kv.store import KeyValueStore
+from faultlab.raft.node.raft_node import RAFT_CHANNEL
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.disk import DiskQueue
 from faultlab.runtime.errors import ProtocolError
@@ -23,11 +23,12 @@ from faultlab.runtime.host import Peers, Timer
 from faultlab.runtime.peers.frames import FIRST_CHANNEL
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
+from faultlab.sharding.cutover_pause import ShortStop
+from faultlab.sharding.directory.rebalancer import Thermostat
 
 from .directory.controller import MAP_KEY, Controller
 from .directory.loads import Loads, decode_sample, encode_sample
 from .directory.maps import MAP_CHANNEL, Maps
-from .directory.thermostat import Thermostat
 from .groups.ledger import Founding
 from .groups.links import ADDRESSED, CONTROL, GROUPS_CHANNEL, GroupLinks, read_addressed, read_parts
 from .groups.member import GroupMember, Shared
@@ -41,7 +42,6 @@ from .replacement.rejoin import Rejoin
 from .router.router import PATIENCE_S, Router
 from .service import Service
 from .settings import group_settings
-from .short_stop import ShortStop
 from .store.mover import Channels, Mover, Pace
 from .store.ownership import territory
 from .store.rules import rule_named
@@ -180,7 +180,7 @@ class ShardNode:
         """A command of the store itself for one of its groups."""
         self.router.ask(group, kind, command, _Callback(reply))
 
-    # What others and time bring; as sim/machine.py's Node says too.
+    # What others and time bring; as sim/hardware/machine.py's Node says too.
 
     def received(self, peer: str, channel: int, payload: bytes) -> None:
         """A frame from `peer`; raises ProtocolError."""

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable
 from functools import partial
 
-from faultlab.raft.kv import KeyValueStore
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.runtime.host import Timer
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind, Slot

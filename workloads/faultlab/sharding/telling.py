@@ -7,10 +7,10 @@ import msgspec
 
 from faultlab.contract.member import MemberEvent, Weight
 from faultlab.contract.sharding import Handover
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import SnapshotMeta
-from faultlab.raft.ready import CoreEvent
-from faultlab.raft.watch import MAX_STRIDE, Watch
+from faultlab.raft.core.messages import SnapshotMeta
+from faultlab.raft.core.ready import CoreEvent
+from faultlab.raft.kv.store import KeyValueStore
+from faultlab.raft.node.events import MAX_STRIDE, Watch
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.events import EventRing
 

@@ -10,7 +10,7 @@ from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wai
 
 import msgspec
 
-from faultlab.runtime.descendants import end_descendants_with_me
+from faultlab.runtime.child_cleanup import end_descendants_with_me
 
 from .outcome import Outcome
 

@@ -7,14 +7,15 @@ Nothing happens by itself here but what members do. A system's own world says wh
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Generic
 
-from .clocks import MachineClock
+from faultlab.sim.hardware.clocks import MachineClock
+from faultlab.sim.hardware.machine import Machine, NodeT, Process
+from faultlab.sim.hardware.network import Network, NetworkOptions
+from faultlab.sim.hardware.transport import Transport
+
 from .loop import MS, Loop
-from .machine import Machine, NodeT, Process
 from .marks import Marks
-from .network import Network, NetworkOptions
 from .streams import Streams
 from .trace import Recorder, Trace
-from .transport import Transport
 
 
 class World(Generic[NodeT]):

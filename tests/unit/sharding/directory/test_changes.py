@@ -5,7 +5,7 @@ import pytest
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import MoveOrder, NodeSettings, Partitioning, StoreSettings
 from faultlab.sharding.directory import changes
-from faultlab.sharding.directory.acting import next_by_plan
+from faultlab.sharding.directory.actions import next_by_plan
 from faultlab.sharding.directory.changes import NotNow
 from faultlab.sharding.placement.partition import first_map
 from faultlab.sharding.placement.space import PLACES

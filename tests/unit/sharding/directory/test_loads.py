@@ -1,7 +1,7 @@
 """What the directory's leader knows of the nodes' loads."""
 
 from faultlab.sharding.directory.loads import Loads
-from faultlab.sharding.directory.thermostat import describe_relief
+from faultlab.sharding.directory.rebalancer import describe_relief
 from faultlab.sharding.mitigator.contract import HotSpot, KeySample, NodeSample, ShardSample
 
 

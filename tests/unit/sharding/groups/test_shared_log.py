@@ -5,8 +5,8 @@ from collections import deque
 
 import pytest
 
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.messages import Entry, HardState, SnapshotMeta
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, HardState, SnapshotMeta
 from faultlab.runtime.files import RealFiles
 from faultlab.sharding.groups.ledger import Founding
 from faultlab.sharding.groups.shared_log import SharedLogSettings, open_shared_log

@@ -10,10 +10,10 @@ from faultlab.contract.sharding import NodeSettings, Partitioning, ShardsConfig,
 from faultlab.sharding.commands import COMMANDS
 from faultlab.sharding.groups.shared_log import open_shared_log
 from faultlab.sharding.node import ShardNode, Under
-from faultlab.sharding.router.door import Door, MapDoor
-from faultlab.sharding.router.gather import Gatherer
+from faultlab.sharding.router.endpoints import Door, MapDoor
+from faultlab.sharding.router.scatter_gather import Gatherer
 from faultlab.sharding.telling import Teller
-from faultlab.sim.files import SimFiles
+from faultlab.sim.hardware.files import SimFiles
 
 DELAY_S = 0.001
 """Of a frame on its way."""

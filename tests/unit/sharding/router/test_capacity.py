@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from faultlab.raft.commands import COMMANDS, prepare
-from faultlab.raft.messages import Entry
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.commands import COMMANDS, prepare
 from faultlab.runtime.resp.handler import Kind
 from faultlab.sharding.mitigator.meter import Meter
 from faultlab.sharding.placement.intervals import EVERYTHING

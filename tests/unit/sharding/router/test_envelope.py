@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from faultlab.raft.commands import COMMANDS, prepare
+from faultlab.raft.kv.commands import COMMANDS, prepare
 from faultlab.runtime.resp.handler import Kind
 from faultlab.sharding.placement.intervals import EVERYTHING
 from faultlab.sharding.router.covering import cover

@@ -3,9 +3,9 @@
 import pytest
 
 from faultlab.contract.sharding import MoveOrder
+from faultlab.sharding.cutover_pause import ShortStop
 from faultlab.sharding.directory import changes
 from faultlab.sharding.placement.intervals import EVERYTHING
-from faultlab.sharding.short_stop import ShortStop
 from faultlab.sharding.store.shard_store import CLOSED
 
 from .shard_world import World

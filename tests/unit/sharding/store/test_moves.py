@@ -5,9 +5,9 @@ import random
 import msgspec
 import pytest
 
-from faultlab.raft.commands import COMMANDS, prepare
-from faultlab.raft.messages import Entry
-from faultlab.raft.store_snapshot import read_chunks
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.commands import COMMANDS, prepare
+from faultlab.raft.kv.snapshot import read_chunks
 from faultlab.runtime.peers.frames import MAX_FRAME_BYTES
 from faultlab.sharding.placement.intervals import EVERYTHING, Interval, holds, intersection
 from faultlab.sharding.placement.space import PLACES, Space
@@ -239,7 +239,7 @@ def test_ranges_and_sums_leave_out_what_the_shard_does_not_own():
 
 def test_a_snapshot_without_ownership_is_refused():
     from faultlab.raft.errors import BadState
-    from faultlab.raft.kv import KeyValueStore
+    from faultlab.raft.kv.store import KeyValueStore
 
     with pytest.raises(BadState, match="does not say what the shard owns"):
         ShardStore(Space()).become(KeyValueStore().freeze())

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from faultlab.contract.sharding import MoveOrder
-from faultlab.raft.commands import COMMANDS, prepare
+from faultlab.raft.kv.commands import COMMANDS, prepare
 from faultlab.sharding.availability import unavailable_error
 from faultlab.sharding.directory import changes
 from faultlab.sharding.directory.maps import Maps, encode_map

@@ -11,9 +11,8 @@ Each id has its own, so that a member that was replaced never meets what its for
 
 from pathlib import Path
 
+from faultlab.raft.core.configuration import NodeId, name_of
 from faultlab.runtime.files import FileSystem
-
-from ..configuration import NodeId, name_of
 
 LOCK = "lock"
 WAL = "wal"

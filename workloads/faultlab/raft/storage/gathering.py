@@ -3,9 +3,9 @@
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 
+from faultlab.raft.core.messages import Entry, HardState, NodeId
 from faultlab.runtime.disk import DiskQueue
 
-from ..messages import Entry, HardState, NodeId
 from .groups import GroupBody, Reset
 
 

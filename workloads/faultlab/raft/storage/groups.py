@@ -27,9 +27,10 @@ from typing import NamedTuple
 
 import msgspec
 
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, HardState, NodeId
+
 from ..checksum import crc32c, extend_crc32c
-from ..configuration import Configuration
-from ..messages import Entry, HardState, NodeId
 
 SECTOR_BYTES = 512
 MAGIC = b"FLG1"

@@ -12,11 +12,11 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
+from faultlab.raft.core.configuration import Configuration, NodeId, decode_configuration
+from faultlab.raft.core.messages import Entry, EntryKind, HardState, SnapshotMeta
 from faultlab.runtime.files import FileSystem
 
-from ..configuration import Configuration, NodeId, decode_configuration
 from ..errors import MalformedMessage
-from ..messages import Entry, EntryKind, HardState, SnapshotMeta
 from .directories import OLD_LOG, segments_in, snapshots_in
 from .errors import DamagedLog, ForeignLog
 from .recovery import Group, LogReader, Replay, Segment, read_start

@@ -15,10 +15,10 @@ from pathlib import Path
 
 import msgspec
 
+from faultlab.raft.core.messages import HardState, NodeId
 from faultlab.runtime.disk import DiskQueue
 from faultlab.runtime.files import File, FileSystem
 
-from ..messages import HardState, NodeId
 from ..rules import Rule
 from .directories import UNFINISHED_SUFFIX, WAL, segment_name
 from .gathering import Gathering

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import msgspec
 
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, HardState, NodeId, SnapshotMeta
 from faultlab.runtime.files import File, FileSystem, InUse, Lock
 
-from ..configuration import Configuration
-from ..messages import Entry, HardState, NodeId, SnapshotMeta
 from ..rules import Rule
 from .directories import (
     LOCK,

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import msgspec
 
+from faultlab.raft.core.messages import Entry, HardState, NodeId, SnapshotMeta
 from faultlab.runtime.files import FileSystem
 
-from ..messages import Entry, HardState, NodeId, SnapshotMeta
 from ..rules import Rule
 from .directories import segments_in, snapshots_in
 from .errors import DamagedLog, ForeignLog

@@ -18,10 +18,10 @@ from pathlib import Path
 
 import msgspec
 
+from faultlab.raft.core.messages import SnapshotMeta
 from faultlab.runtime.files import File, FileSystem
 
 from ..checksum import crc32c, extend_crc32c
-from ..messages import SnapshotMeta
 from .directories import SNAPSHOTS, UNFINISHED_SUFFIX, snapshot_name
 from .errors import DamagedLog, ForeignLog
 

@@ -15,11 +15,11 @@ from pathlib import Path
 
 import msgspec
 
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, HardState, NodeId, SnapshotMeta
 from faultlab.runtime.disk import DiskQueue
 from faultlab.runtime.files import FileSystem, Lock
 
-from ..configuration import Configuration
-from ..messages import Entry, HardState, NodeId, SnapshotMeta
 from ..rules import Rule
 from . import snapshots
 from .directories import SNAPSHOTS, snapshot_name

@@ -6,9 +6,9 @@ import random
 from collections.abc import Callable, Mapping
 
 from faultlab.contract.addresses import host_port, listen_host
+from faultlab.runtime.peers.authentication import Doorkeeper
 
 from ..errors import ListenError, ProtocolError
-from .doorkeeper import Doorkeeper
 from .handshake import (
     Answering,
     Dialling,

@@ -13,9 +13,9 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from faultlab.contract.addresses import host_port
+from faultlab.runtime.resp.client_state import Caller, run_local
 
 from ..errors import ProtocolError
-from .caller import Caller, run_local
 from .encoder import Result, encode, encode_meta, error_line
 from .handler import CommandSpec, Kind, PerConnection, Shape, Slot
 from .parser import MAX_REQUEST_BYTES, RequestParser

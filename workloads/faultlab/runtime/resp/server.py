@@ -6,11 +6,11 @@ import struct
 import time
 
 from faultlab.contract.addresses import host_port, listen_host
+from faultlab.runtime.resp.client_state import LOCAL_COMMANDS
 
 from ..durations import Durations
 from ..errors import ListenError
 from .acl import AccessControl
-from .caller import LOCAL_COMMANDS
 from .connection import RespConnection
 from .handler import Handler, Kind
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from faultlab.contract.sharding import ShardsConfig
-from faultlab.raft.commands import COMMANDS, prepare
+from faultlab.raft.kv.commands import COMMANDS, prepare
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind
 

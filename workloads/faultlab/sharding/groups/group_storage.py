@@ -4,7 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TypeAlias
 
-from faultlab.raft.messages import SnapshotMeta
+from faultlab.raft.core.messages import SnapshotMeta
 from faultlab.raft.storage.gathering import Gathering
 from faultlab.raft.storage.groups import Reset
 from faultlab.raft.storage.store import Storage

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from faultlab.raft.configuration import Configuration
+from faultlab.raft.core.configuration import Configuration
 from faultlab.raft.errors import BadState
 from faultlab.raft.storage.groups import GroupBody, Reset
 from faultlab.raft.storage.recovery import Replay

@@ -9,7 +9,7 @@ from functools import partial
 
 import msgspec
 
-from faultlab.raft.configuration import NodeId, name_of
+from faultlab.raft.core.configuration import NodeId, name_of
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.host import Link, Peers, Scheduler
 from faultlab.runtime.peers.frames import FIRST_CHANNEL

@@ -7,14 +7,14 @@ from typing import NamedTuple
 import msgspec
 
 from faultlab.contract.member import RaftConfig
-from faultlab.raft.config import CoreConfig
-from faultlab.raft.configuration import id_at, name_of
-from faultlab.raft.core import Raft
-from faultlab.raft.host import Host
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.node import RaftNode
+from faultlab.raft.core.config import CoreConfig
+from faultlab.raft.core.configuration import id_at, name_of
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.kv.store import KeyValueStore
+from faultlab.raft.node.events import Watch
+from faultlab.raft.node.host import Host
+from faultlab.raft.node.raft_node import RaftNode
 from faultlab.raft.settings import core_config
-from faultlab.raft.watch import Watch
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.disk import DiskQueue
 from faultlab.runtime.host import Timer
@@ -49,7 +49,7 @@ class GroupMember:
         self.group = group
         self.store = store
         self._priorities: dict[str, int] = {}
-        """The core looks at them all the time: who is preferred takes over (raft/transfer.py)."""
+        """The core looks at them all the time: who is preferred takes over (raft/core/transfer.py)."""
         storage, recovered = shared.log.open(group)
         founding = shared.log.groups[group]
         member_id = shared.node if founding.members.voters else id_at(shared.node, founding.version)

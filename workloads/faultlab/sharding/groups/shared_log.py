@@ -17,8 +17,8 @@ from pathlib import Path
 
 import msgspec
 
-from faultlab.raft.configuration import Configuration
-from faultlab.raft.messages import Entry, SnapshotMeta
+from faultlab.raft.core.configuration import Configuration
+from faultlab.raft.core.messages import Entry, SnapshotMeta
 from faultlab.raft.storage.directories import (
     SNAPSHOTS,
     UNFINISHED_SUFFIX,
@@ -195,7 +195,7 @@ class SharedLog:
             self._take_snapshot()
 
     def _take_snapshot(self) -> None:
-        """Slice by slice, each a job, as groups' own snapshots are (raft/snapshotting.py)."""
+        """Slice by slice, each a job, as groups' own snapshots are (raft/node/snapshotting.py)."""
         self._snapshotting = True
         self._hand_over()
         meta = SnapshotMeta(self._last_index, _TERM, Configuration())

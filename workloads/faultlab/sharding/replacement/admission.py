@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Mapping
 
-from faultlab.raft.quorum import majority
+from faultlab.raft.core.quorum import majority
 
 from ..directory.changes import next_version
 from ..placement.shard_map import Replacement, ShardId, ShardMap

@@ -7,7 +7,7 @@ directories are never deleted.
 from collections.abc import Mapping
 from pathlib import Path
 
-from faultlab.raft.configuration import id_at, name_of
+from faultlab.raft.core.configuration import id_at, name_of
 from faultlab.raft.storage.directories import age_of, list_if_there
 from faultlab.runtime.files import FileSystem
 

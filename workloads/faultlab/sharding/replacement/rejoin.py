@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from faultlab.raft.configuration import Configuration
+from faultlab.raft.core.configuration import Configuration
 from faultlab.runtime.errors import ProtocolError
 
 from ..directory.controller import Controller

@@ -3,10 +3,10 @@
 from collections.abc import Mapping
 from contextlib import suppress
 
-from faultlab.raft.configuration import Configuration, NodeId, id_at, name_of
-from faultlab.raft.core import Raft
+from faultlab.raft.core.configuration import Configuration, NodeId, id_at, name_of
+from faultlab.raft.core.quorum import majority
+from faultlab.raft.core.raft import Raft
 from faultlab.raft.errors import Busy
-from faultlab.raft.quorum import majority
 from faultlab.raft.storage.directories import age_of
 
 from ..groups.member import GroupMember

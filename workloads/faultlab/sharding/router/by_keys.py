@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from faultlab.raft.data.instruction import MAX_REPLY_BYTES, REPLY_TOO_LONG, Op
+from faultlab.raft.kv.data.instruction import MAX_REPLY_BYTES, REPLY_TOO_LONG, Op
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 

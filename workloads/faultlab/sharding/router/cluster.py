@@ -105,4 +105,4 @@ SUBCOMMANDS: Mapping[bytes, tuple[int, Callable[[Topology, list[Any]], Result]]]
     b"MYID": (0, _my_id),
     b"KEYSLOT": (1, _key_slot),
 }
-"""With the number of their arguments. COUNTKEYSINSLOT has to ask a shard (gather.py)."""
+"""With the number of their arguments. COUNTKEYSINSLOT has to ask a shard (scatter_gather.py)."""

@@ -9,9 +9,9 @@ from typing import Any
 
 import msgspec
 
-from faultlab.raft.data.instruction import MAX_KEY_BYTES
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.vetting import is_read
+from faultlab.raft.kv.command_validation import is_read
+from faultlab.raft.kv.data.instruction import MAX_KEY_BYTES
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Slot
 

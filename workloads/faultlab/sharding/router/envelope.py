@@ -3,7 +3,7 @@
 import struct
 from typing import NamedTuple
 
-from faultlab.raft.vetting import is_read
+from faultlab.raft.kv.command_validation import is_read
 from faultlab.runtime.resp.handler import Kind
 
 from ..placement.shard_map import GroupId

@@ -2,7 +2,7 @@
 
 import msgspec
 
-from faultlab.raft.data.instruction import Op
+from faultlab.raft.kv.data.instruction import Op
 
 _BIN_8, _BIN_16 = 0xC4, 0xC5
 _FIXED_ARRAY_END, _ARRAY_16 = 0xA0, 0xDC
@@ -13,7 +13,7 @@ _decode = msgspec.msgpack.Decoder(list).decode
 
 
 def first_key(command: bytes) -> bytes:
-    """What stands behind the op: the key of every command that has one (raft/data/instruction.py)."""
+    """What stands behind the op: the key of every command that has one (raft/kv/data/instruction.py)."""
     at = 4 if command[0] == _ARRAY_16 else 2
     kind = command[at]
     if kind == _BIN_8:

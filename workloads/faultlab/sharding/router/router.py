@@ -7,16 +7,17 @@ refusal names, until the request's time is up. What may have happened is never s
 Of a shard with readers, reads go to these and the leader in turn. A follower asks the leader how far the log
 is before it answers, so nobody reads less than has been written; what it refuses goes to the leader.
 
-What concerns several shards is cut into such requests first (gather.py).
+What concerns several shards is cut into such requests first (scatter_gather.py).
 """
 
 from collections.abc import Callable, Mapping
 
-from faultlab.raft.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, ForwardDesk, Forwarder
+from faultlab.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, ForwardDesk, Forwarder
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.host import Link, Timer
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
+from faultlab.sharding.router.continuation import Then
 
 from ..availability import unavailable_error
 from ..directory.maps import Maps
@@ -28,7 +29,6 @@ from ..store.shard_store import ELSEWHERE, ShardStore
 from .covering import COVERED
 from .envelope import is_for_readers, kind_of, unwrap, wrap
 from .rule_book import RuleBook
-from .then import Then
 
 PATIENCE_S = 2.0
 """How long a request may look for who serves it."""
@@ -131,7 +131,7 @@ class Router:
         self._book = RuleBook(())
         self._has_rules = False
         self.ruled: Callable[[Request], bool] | None = None
-        """Deals with a request on a key that may have a rule; False where it has none (ruled.py)."""
+        """Deals with a request on a key that may have a rule; False where it has none (dispatch.py)."""
         self._readers: dict[GroupId, tuple[str, ...]] = {}
         """By the latest map: who answers reads of groups where that is not the leader alone."""
         self._turn = 0

@@ -6,7 +6,7 @@ shard's leader refuses requests for such a key, until whoever sent them knows th
 
 from collections.abc import Iterable
 
-from faultlab.raft.data.instruction import Op
+from faultlab.raft.kv.data.instruction import Op
 
 from ..placement.shard_map import Cached, KeyRule, Scattered, SubSharded
 from .covering import COVERED

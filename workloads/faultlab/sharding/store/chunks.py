@@ -1,8 +1,8 @@
 """Collects the chunks of a step that is too long for one log entry. Part of a shard's replicated state."""
 
-from faultlab.raft.data.instruction import MAX_KEY_BYTES
-from faultlab.raft.data.keyspace import Data, ListValue
-from faultlab.raft.data.lists import size_of
+from faultlab.raft.kv.data.instruction import MAX_KEY_BYTES
+from faultlab.raft.kv.data.keyspace import Data, ListValue
+from faultlab.raft.kv.data.lists import size_of
 
 _SNAPSHOT_KEY = bytes(2 * MAX_KEY_BYTES)
 """Longer than any client's key. Snapshots hold the chunks as a list under it, because they write lists in

@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from faultlab.raft.data.collection import Collection, size_of_item
-from faultlab.raft.data.keyspace import Keyspace, ListValue, Value
-from faultlab.raft.data.lists import size_of
+from faultlab.raft.kv.data.collection import Collection, size_of_item
+from faultlab.raft.kv.data.keyspace import Keyspace, ListValue, Value
+from faultlab.raft.kv.data.lists import size_of
 
 from .steps import Item
 

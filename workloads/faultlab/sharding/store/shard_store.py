@@ -1,4 +1,4 @@
-"""One shard's state machine: the key-value store of raft/kv.py, which knows which keys are its own.
+"""One shard's state machine: the key-value store of raft/kv/store.py, which knows which keys are its own.
 
 Every command is held against that when it is applied, as a route may be old and a leader may not know yet
 what was decided before it. What is refused has not happened, and says where to ask instead.
@@ -10,12 +10,12 @@ from typing import Any, ClassVar
 
 import msgspec
 
-from faultlab.raft.data.instruction import Op
-from faultlab.raft.data.keyspace import Keyspace, Value
-from faultlab.raft.data.table import INSTRUCTIONS
 from faultlab.raft.errors import BadState
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.store_snapshot import FrozenStore
+from faultlab.raft.kv.data.instruction import Op
+from faultlab.raft.kv.data.keyspace import Keyspace, Value
+from faultlab.raft.kv.data.table import INSTRUCTIONS
+from faultlab.raft.kv.snapshot import FrozenStore
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind
 
@@ -36,7 +36,7 @@ unknown."""
 MAX_RANGE_KEYS = 5000
 FIRST_LANGUAGE = 2
 """The log version of the first release with shards. Every node knows it, so no group has to hear from all of
-its members before it accepts these commands (raft/gate.py)."""
+its members before it accepts these commands (raft/node/version_gate.py)."""
 
 _decode = msgspec.msgpack.Decoder(list).decode
 _NO_KEYS = slice(0)
@@ -99,7 +99,7 @@ class ShardStore(KeyValueStore):
             Step.COUNT: self._count,
         }
 
-    # The key-value store, as raft/kv.py says.
+    # The key-value store, as raft/kv/store.py says.
 
     def read(self, command: bytes) -> Result:
         """As KeyValueStore.read, if the keys are here."""

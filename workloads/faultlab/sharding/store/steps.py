@@ -25,7 +25,7 @@ from ..placement.intervals import Intervals
 from ..placement.shard_map import GroupId
 
 FIRST_STEP = 64
-"""Beyond every op of the key-value store's commands (raft/data/instruction.py)."""
+"""Beyond every op of the key-value store's commands (raft/kv/data/instruction.py)."""
 
 
 @unique

@@ -9,9 +9,10 @@ from typing import Any
 
 import msgspec
 
+from faultlab.sim.hardware.network import NetworkOptions
+
 from ..action import Action
 from ..loop import MS
-from ..network import NetworkOptions
 from ..topologies import draw_cut
 
 TICK_NS = 10 * MS

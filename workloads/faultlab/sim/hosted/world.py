@@ -10,8 +10,8 @@ from faultlab.runtime.hosted.node import Host, HostedNode
 from faultlab.runtime.hosted.protocol import Event, Place
 from faultlab.runtime.hosted.system import HostedSystem
 from faultlab.runtime.hosted.watch import Watch
+from faultlab.sim.hardware.machine import Process
 
-from ..machine import Process
 from ..streams import Streams
 from ..trace import Recorder, Trace
 from ..world import World

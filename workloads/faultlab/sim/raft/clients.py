@@ -18,7 +18,7 @@ from typing import Any, Protocol
 import msgspec
 
 from faultlab.history.events import Event, EventType
-from faultlab.raft.commands import COMMANDS, prepare, prepare_transaction
+from faultlab.raft.kv.commands import COMMANDS, prepare, prepare_transaction
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind
 

@@ -8,7 +8,7 @@ one that never got it, by no log (docs/systems/raft-storage.md).
 from pathlib import Path
 from random import Random
 
-from ..files import SECTOR_BYTES, Inode, SimFiles
+from faultlab.sim.hardware.files import SECTOR_BYTES, Inode, SimFiles
 
 
 def damage(files: SimFiles, directory: Path, kind: str, share: float, rng: Random) -> bool:

@@ -3,12 +3,12 @@
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, ClassVar
 
-from faultlab.raft.configuration import Configuration
+from faultlab.raft.core.configuration import Configuration
 from faultlab.raft.errors import RaftError
+from faultlab.sim.raft.supervisor import Caretaker
 
 from ..action import Action
 from ..faults import Faults, Undo, nothing
-from .caretaker import Caretaker
 from .clients import Crowd
 from .damage import damage as damage_disk
 from .process import Process

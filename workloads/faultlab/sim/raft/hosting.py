@@ -13,19 +13,19 @@ import msgspec
 
 from faultlab.contract.member import RaftConfig
 from faultlab.raft.assembly import assemble
-from faultlab.raft.config import CoreConfig
-from faultlab.raft.data.table import LANGUAGE
-from faultlab.raft.host import Host
+from faultlab.raft.core.config import CoreConfig
 from faultlab.raft.identity import Identity
-from faultlab.raft.node import RaftNode
+from faultlab.raft.kv.data.table import LANGUAGE
+from faultlab.raft.node.host import Host
+from faultlab.raft.node.raft_node import RaftNode
 from faultlab.raft.settings import core_config
 from faultlab.raft.storage.log_writer import StorageSettings
 from faultlab.raft.storage.store import Storage
+from faultlab.sim.raft.checks.instrumentation import STATE_STRIDE, SimWatch, WatchedRaft, WatchedStorage
+from faultlab.sim.raft.checks.observer import Seen
 
-from .observer import Seen
 from .options import Options
 from .process import Process
-from .watching import STATE_STRIDE, SimWatch, WatchedRaft, WatchedStorage
 
 if TYPE_CHECKING:
     from .world import SimWorld

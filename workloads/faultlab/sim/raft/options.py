@@ -10,9 +10,9 @@ from typing import Literal
 import msgspec
 
 from faultlab.contract.member import ReadMode
+from faultlab.sim.hardware.network import NetworkOptions
 
 from ..loop import MS
-from ..network import NetworkOptions
 
 FaultKind = Literal[
     "crash",

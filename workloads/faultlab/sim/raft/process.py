@@ -2,8 +2,7 @@
 
 from typing import TypeAlias
 
-from faultlab.raft.node import RaftNode
-
-from ..machine import Process as AnyProcess
+from faultlab.raft.node.raft_node import RaftNode
+from faultlab.sim.hardware.machine import Process as AnyProcess
 
 Process: TypeAlias = AnyProcess[RaftNode]

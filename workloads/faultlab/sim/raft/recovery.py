@@ -7,7 +7,8 @@ trouble (trouble.py) until the run is over. Within a bound of virtual time clien
 the core's members have to know everything that was committed before.
 """
 
-from .caretaker import Caretaker
+from faultlab.sim.raft.supervisor import Caretaker
+
 from .clients import Crowd
 from .process import Process
 from .trouble import Trouble

@@ -15,12 +15,12 @@ import msgspec
 
 from faultlab.checker import check
 from faultlab.raft.rules import Rule, rule_named
+from faultlab.sim.raft.supervisor import Caretaker
 
 from ..action import Action
 from ..outcome import Outcome
 from ..streams import Streams
 from ..trace import Trace
-from .caretaker import Caretaker
 from .clients import Crowd
 from .faults import RaftFaults
 from .options import Options, draw_options

@@ -16,7 +16,8 @@ from collections.abc import Callable
 from random import Random
 from typing import Literal, get_args
 
-from ..network import Channel
+from faultlab.sim.hardware.network import Channel
+
 from .world import SimWorld
 
 TroubleKind = Literal[

@@ -1,8 +1,6 @@
 """What Raft's members say to each other, in words."""
 
-from faultlab.raft.errors import MalformedMessage
-from faultlab.raft.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL
-from faultlab.raft.messages import (
+from faultlab.raft.core.messages import (
     Append,
     AppendResponse,
     Heartbeat,
@@ -12,7 +10,9 @@ from faultlab.raft.messages import (
     VoteResponse,
     decode,
 )
-from faultlab.raft.node import RAFT_CHANNEL
+from faultlab.raft.errors import MalformedMessage
+from faultlab.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL
+from faultlab.raft.node.raft_node import RAFT_CHANNEL
 
 from ..trace import TraceEvent
 from ..words import Speech

@@ -2,35 +2,35 @@
 
 The members are the real thing: `RaftNode` on the real core, state machine and storage. What is simulated is
 what lies under them: time, the network, the disk. Faults come from faults.py, and care for members that ended
-from caretaker.py.
+from supervisor.py.
 """
 
 from collections.abc import Callable
 from pathlib import Path
 
 from faultlab.contract.member import PeerAddress, RaftConfig
-from faultlab.raft.configuration import name_of
-from faultlab.raft.data.table import LANGUAGE
+from faultlab.raft.core.configuration import name_of
 from faultlab.raft.errors import RaftError
-from faultlab.raft.forwarding import REQUEST_CHANNEL
 from faultlab.raft.identity import IdentityRefused, choose_identity
-from faultlab.raft.node import RaftNode
+from faultlab.raft.kv.command_validation import needed_language
+from faultlab.raft.kv.data.table import LANGUAGE
+from faultlab.raft.node.forwarding import REQUEST_CHANNEL
+from faultlab.raft.node.raft_node import RaftNode
 from faultlab.raft.rules import Rule
 from faultlab.raft.storage.errors import StorageError
-from faultlab.raft.vetting import needed_language
 from faultlab.runtime.resp.handler import Kind, Slot
+from faultlab.sim.hardware.machine import Machine
+from faultlab.sim.raft.checks.marks import MARKS
+from faultlab.sim.raft.checks.observer import Observer
+from faultlab.sim.raft.checks.safety import Safety
 
 from ..loop import MS
-from ..machine import Machine
 from ..streams import Streams
 from ..trace import Trace
 from ..world import World
 from .hosting import host
-from .marks import MARKS
-from .observer import Observer
 from .options import Options
 from .process import Process
-from .safety import Safety
 
 CLUSTER = "simulated"
 DATA_DIR = Path("/data")

@@ -13,8 +13,8 @@ from typing import Any
 
 import msgspec
 
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry, EntryKind, HardState, SnapshotMeta
+from faultlab.raft.core.messages import Entry, EntryKind, HardState, SnapshotMeta
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.raft.storage.store import Recovered
 from faultlab.runtime.resp.encoder import Result
 from faultlab.sharding.directory.controller import MAP_KEY
@@ -23,9 +23,9 @@ from faultlab.sharding.placement.intervals import NOTHING, Intervals, intersecti
 from faultlab.sharding.placement.shard_map import DIRECTORY, GroupId, Move, ShardMap
 from faultlab.sharding.store.shard_store import CLOSED, ELSEWHERE, ShardStore
 from faultlab.sharding.store.steps import FIRST_STEP, Step
+from faultlab.sim.raft.checks.safety import Report, Safety
 
 from ..marks import Marks
-from ..raft.safety import Report, Safety
 from ..trace import Recorder
 
 _STATE_STRIDE = 16

@@ -5,9 +5,9 @@ from random import Random
 import msgspec
 
 from faultlab.contract.sharding import PartitioningType
+from faultlab.sim.hardware.network import NetworkOptions
 
 from ..loop import MS
-from ..network import NetworkOptions
 from ..raft.options import ClientOptions
 
 _FAULTS = {

@@ -5,8 +5,8 @@ from functools import partial
 from typing import Any, cast
 
 from faultlab.contract.sharding import ShardsConfig
-from faultlab.raft.kv import KeyValueStore
-from faultlab.raft.messages import Entry
+from faultlab.raft.core.messages import Entry
+from faultlab.raft.kv.store import KeyValueStore
 from faultlab.raft.storage.store import Recovered
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.resp.encoder import Result
@@ -16,8 +16,8 @@ from faultlab.sharding.groups.shared_log import SharedLog
 from faultlab.sharding.node import ShardNode, Under
 from faultlab.sharding.placement.shard_map import GroupId
 from faultlab.sharding.telling import Teller
+from faultlab.sim.raft.checks.instrumentation import WatchedStorage
 
-from ..raft.watching import WatchedStorage
 from ..trace import Recorder
 from .observer import Observer
 

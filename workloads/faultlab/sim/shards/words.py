@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 import msgspec
 
-from faultlab.raft.data.instruction import Op
+from faultlab.raft.core.messages import Heartbeat, HeartbeatResponse, Message, decode
 from faultlab.raft.errors import MalformedMessage
-from faultlab.raft.forwarding import REQUEST_CHANNEL
-from faultlab.raft.messages import Heartbeat, HeartbeatResponse, Message, decode
+from faultlab.raft.kv.data.instruction import Op
+from faultlab.raft.node.forwarding import REQUEST_CHANNEL
 from faultlab.sharding.directory.maps import MAP_CHANNEL
 from faultlab.sharding.groups.links import ADDRESSED, GROUPS_CHANNEL, read_addressed, read_parts
 from faultlab.sharding.placement.shard_map import GroupId

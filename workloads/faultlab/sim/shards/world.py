@@ -7,7 +7,7 @@ import msgspec
 
 from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.contract.sharding import NodeSettings, Partitioning, ShardsConfig, StoreSettings
-from faultlab.raft.config import CoreConfig
+from faultlab.raft.core.config import CoreConfig
 from faultlab.raft.storage.directories import SNAPSHOTS, list_if_there
 from faultlab.raft.storage.errors import StorageError
 from faultlab.runtime.resp.encoder import Result
@@ -18,9 +18,9 @@ from faultlab.sharding.placement.shard_map import DIRECTORY, GroupId
 from faultlab.sharding.replacement import disks
 from faultlab.sharding.router.keys import first_key
 from faultlab.sharding.store.mover import Pace
+from faultlab.sim.hardware.machine import Process
 
 from ..loop import MS
-from ..machine import Process
 from ..streams import Streams
 from ..trace import Trace
 from ..world import World

@@ -1,0 +1,107 @@
+"""The model `fenced-mutex`: a lock whose holders get tokens, each greater than all before.
+
+| f | value | result |
+|---|---|---|
+| acquire | | TOKEN, or [HOLD, TOKEN]: needs the lock free, and a token above the last |
+| release | that same | needs this hold to have the lock |
+
+A token of null is compared with nothing, so holds of [HOLD, null] make this `mutex` with owners.
+"""
+
+from collections.abc import Hashable, Sequence
+from typing import Any, Final, NamedTuple
+
+from faultlab.checker.models.base import Search, lock_keys, refuse
+from faultlab.checker.order import links
+from faultlab.checker.search.states import Call, StateSearch
+from faultlab.checker.values import freeze, in_json, thaw
+from faultlab.history.operations import Operation
+
+_SOMEBODY: Final = "somebody"
+"""Holds the lock: an acquisition that nobody saw the answer of."""
+
+
+class _State(NamedTuple):
+    holder: Hashable | None = None
+    token: int | None = None
+    """The greatest that was given."""
+
+
+class _Kind(NamedTuple):
+    acquires: bool
+    hold: Hashable | None
+    """None where it is not known."""
+    token: int | None
+
+
+class FencedMutexModel:
+    """One lock a key; free at first."""
+
+    name = "fenced-mutex"
+
+    def keys(self, operation: Operation) -> Sequence[str | None]:
+        """The lock's key, null where there is but one lock."""
+        keys = lock_keys(self.name, operation)
+        said = operation.result if operation.f == "acquire" else operation.value
+        token = said[-1] if isinstance(said, list) and len(said) == 2 else said
+        if not (token is None or isinstance(token, int)):
+            raise refuse(operation, f"a hold is TOKEN or [HOLD, TOKEN] with a whole number, not {said!r}")
+        return keys
+
+    def reads_only(self, operation: Operation) -> bool:
+        """None does."""
+        del operation
+        return False
+
+    def search(self, operations: Sequence[Operation]) -> Search:
+        """From the free lock."""
+        calls = [Call(_kind(op), False, op.start, op.end) for op in operations]
+        return StateSearch(calls, _State(), _step, links(operations))
+
+    def searches_from_any(self, _operations: Sequence[Operation]) -> list[Search] | None:
+        """Nobody knows who had it, and with which token."""
+        return None
+
+    def initial(self) -> Hashable:
+        """Free, and no token given."""
+        return _State()
+
+    def step(self, state: Any, operation: Operation) -> Hashable | None:
+        """States are the holder and the greatest token."""
+        return _step(state, _kind(operation))
+
+    def show(self, state: Any) -> str:
+        """Free or held, and by whom."""
+        if state.holder is None:
+            return "free" if state.token is None else f"free after token {state.token}"
+        return "held" if state.holder == _SOMEBODY else f"held by {in_json(thaw(state.holder))}"
+
+    def unseen(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
+        """All others: without its release an acquisition blocks those after it, and the other way round."""
+        return set(range(len(operations))) - kept
+
+    def made_up(self, _operations: Sequence[Operation]) -> Operation | None:
+        """No look at one operation tells."""
+        return None
+
+
+def _kind(operation: Operation) -> _Kind:
+    acquires = operation.f == "acquire"
+    said = operation.result if acquires else operation.value
+    if said is None:
+        return _Kind(acquires, None, None)
+    return _Kind(acquires, freeze(said), said[-1] if isinstance(said, list) else said)
+
+
+def _step(state: Any, kind: Any) -> Hashable | None:
+    if kind.acquires:
+        above = state.token is None or kind.token is None or kind.token > state.token
+        if state.holder is not None or not above:
+            return None
+        return _State(
+            _SOMEBODY if kind.hold is None else kind.hold, state.token if kind.token is None else kind.token
+        )
+    known = state.holder != _SOMEBODY and kind.hold is not None
+    if state.holder is None or (known and kind.hold != state.holder):
+        return None
+    return _State(None, state.token)

@@ -1,0 +1,1 @@
+"""The searches for a linearization, independent of any model."""

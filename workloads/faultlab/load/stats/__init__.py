@@ -1,0 +1,1 @@
+"""Counts operations for Locust's page and its Faults tab."""

@@ -1,0 +1,137 @@
+"""What the Faults tab shows: the load's own operations beside what the operator tells of the lab.
+
+Everything is kept as it is sent, up to a bound. Whatever has a type and an id is state, and the last of each
+counts: where the oldest changes had to go, a reader begins with the state that they have led to.
+"""
+
+from collections import deque
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+import msgspec
+
+from faultlab.contract.load import LoadChange
+from faultlab.contract.load_timeline import LOAD_ID, ErrorCount, LabNews, TimelineNews
+from faultlab.contract.observatory import Change, Fault, Gone, Lab, Load, Mark, Run, Slice, System
+from faultlab.contract.observatory import Tick as TickChange
+from faultlab.load.stats.ticks import Tick
+
+MOST_BYTES: Final = 16 * 1024**2
+"""About an hour of a load on nine members."""
+AT_ONCE_BYTES: Final = 512 * 1024
+_Key = tuple[str, str]
+
+
+class Timeline:
+    """`life` tells this timeline's ids from those of another load at the same address."""
+
+    def __init__(self, life: str, *, most_bytes: int = MOST_BYTES) -> None:
+        self._life = life
+        self._most_bytes = most_bytes
+        self._kept: deque[tuple[Change, bytes]] = deque()
+        self._bytes = 0
+        self._before: dict[_Key, bytes] = {}
+        """The state to which all led that is not kept any more."""
+        self._now: dict[_Key, Change] = {}
+        self._end = 0
+        """How many changes there ever were."""
+        self._noted = 0
+        self._page = ""
+        self._told = False
+
+    def hear(self, news: LabNews) -> None:
+        """What the operator tells."""
+        self._told = True
+        self._page = news.page or self._page
+        for change in news.changes:
+            if isinstance(change, Lab):
+                self._replace(change)
+            else:
+                self._add(change)
+
+    def tick(self, tick: Tick) -> None:
+        """What the load has done."""
+        ok, fail, info = (sum(counts[place] for counts in tick.members.values()) for place in range(3))
+        loads = {LOAD_ID: Slice(ok, fail, info, tick.p50_ms, tick.p99_ms)}
+        for member, counts in tick.members.items():
+            loads[f"{LOAD_ID} {member}"] = Slice(*counts)
+        self._add(TickChange(tick.end_ms, loads=loads))
+
+    def look(self, load: Load, changes: Sequence[LoadChange], start_ms: int) -> None:
+        """What the load is, and who has changed it. `start_ms`: the history's 0 on the wall clock."""
+        self._add(load)
+        for change in changes[self._noted :]:
+            self._add(_mark(change, start_ms))
+        self._noted = len(changes)
+
+    def read(self, after: str, now_ms: int, errors: Iterable[ErrorCount] = ()) -> TimelineNews:
+        """All that has happened since the answer with this id; all that is kept where that is not known."""
+        first = self._end - len(self._kept)
+        life, _, number = after.rpartition("-")
+        begin = int(number) if life == self._life and number.isdecimal() and len(number) < 16 else -1
+        whole = not first <= begin <= self._end
+        found = list(self._before.values()) if whole else []
+        begin = first if whole else begin
+        size = 0
+        for index in range(begin - first, len(self._kept)):
+            found.append(self._kept[index][1])
+            size += len(found[-1])
+            begin += 1
+            if size > AT_ONCE_BYTES:
+                break
+        return TimelineNews(
+            id=f"{self._life}-{begin}",
+            now_ms=now_ms,
+            whole=whole,
+            more=begin < self._end,
+            page=self._page,
+            told=self._told,
+            errors=tuple(errors),
+            changes=tuple(map(msgspec.Raw, found)),
+        )
+
+    def _replace(self, lab: Lab) -> None:
+        there: list[System | Fault | Run] = [*lab.systems, *lab.faults, *lab.runs]
+        ids = {each.id for each in there}
+        for id_ in {id_ for _, id_ in self._now} - ids - {LOAD_ID}:
+            self._add(Gone(lab.at_ms, id_))
+        for each in there:
+            self._add(msgspec.structs.replace(each, at_ms=lab.at_ms))
+
+    def _add(self, change: Change) -> None:
+        key = _key(change)
+        if isinstance(change, Gone):
+            for known in [known for known in self._now if known[1] == change.id]:
+                del self._now[known]
+        elif key is not None:
+            before = self._now.get(key)
+            if before is not None and msgspec.structs.replace(before, at_ms=change.at_ms) == change:
+                return
+            self._now[key] = change
+        data = msgspec.json.encode(change)
+        self._kept.append((change, data))
+        self._end += 1
+        self._bytes += len(data)
+        while self._bytes > self._most_bytes and len(self._kept) > 1:
+            self._forget(*self._kept.popleft())
+
+    def _forget(self, change: Change, data: bytes) -> None:
+        self._bytes -= len(data)
+        key = _key(change)
+        if isinstance(change, Gone):
+            for known in [known for known in self._before if known[1] == change.id]:
+                del self._before[known]
+        elif key is not None:
+            self._before[key] = data
+
+
+def _key(change: Change) -> _Key | None:
+    """None of what is no state."""
+    if isinstance(change, TickChange | Mark | Lab | Gone):
+        return None
+    return str(change.__struct_config__.tag), change.id
+
+
+def _mark(change: LoadChange, start_ms: int) -> Mark:
+    event = f"Load{change.what[0].upper()}{change.what[1:]}"
+    return Mark(start_ms + change.time_ns // 1_000_000, event, change.message, of=LOAD_ID)

@@ -1,0 +1,83 @@
+"""The keys of a store in an order that no change disturbs, so that a scan can go on where it was.
+
+They are kept in buckets by a hash of theirs, which is the same on every member: a cursor is the number of a
+bucket, and holds whoever leads. A key that is there during a whole scan is in its bucket when that is read.
+
+Nothing of this is kept before somebody scans. Then the keys are listed (17 ms for a million, less than it
+takes to freeze the store) and put in place a step at a time, and from then on the store notes each key that
+is new. Keys that went stay in their buckets until those are read; when they are too many the index is
+dropped, and the next scan builds another.
+"""
+
+import zlib
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+
+from faultlab.raft.kv.data.keyspace import Keyspace, Value
+
+BUCKETS = 4096
+_STEP_KEYS = 20_000
+"""Some milliseconds of work."""
+_SPARE_KEYS = 10_000
+
+
+class KeyIndex:
+    """Of one store."""
+
+    def __init__(self, keys: Iterable[bytes]) -> None:
+        self._buckets: defaultdict[int, list[bytes]] = defaultdict(list)
+        self._missing = list(keys)
+        self.size = 0
+        """With keys that are there twice, or no more."""
+
+    def add(self, key: bytes) -> None:
+        """A key that is new."""
+        self._buckets[zlib.crc32(key) % BUCKETS].append(key)
+        self.size += 1
+
+    def build(self) -> bool:
+        """Takes a step; whether all keys are in their buckets."""
+        step = self._missing[-_STEP_KEYS:]
+        del self._missing[-_STEP_KEYS:]
+        buckets, crc = self._buckets, zlib.crc32
+        for key in step:
+            buckets[crc(key) % BUCKETS].append(key)
+        self.size += len(step)
+        return not self._missing
+
+    def read(self, bucket: int, data: Mapping[bytes, Value]) -> list[bytes]:
+        """The keys of a bucket that are there, each once."""
+        before = self._buckets.get(bucket)
+        if not before:
+            return []
+        keys = [key for key in dict.fromkeys(before) if key in data]
+        self.size -= len(before) - len(keys)
+        self._buckets[bucket] = keys
+        return keys
+
+
+class IndexedKeyspace(Keyspace):
+    """A store's map once somebody has scanned it: what the base does, and new keys are noted."""
+
+    __slots__ = ()
+
+    def __setitem__(self, key: bytes, value: Value) -> None:
+        if key not in self and self.index is not None:
+            self.index.add(key)
+            if self.index.size > 2 * len(self) + _SPARE_KEYS:
+                self.index = None
+        super().__setitem__(key, value)
+
+    def update(self, pairs: Iterable[tuple[bytes, Value]]) -> None:  # type: ignore[override]
+        """As MSET calls it."""
+        for key, value in pairs:
+            self[key] = value
+
+
+def index_of(data: Keyspace) -> KeyIndex:
+    """The store's index, which may have to be built."""
+    if data.index is None:
+        data.index = KeyIndex(data)
+        # In place, as everybody holds this map; before, a write pays nothing for what nobody asks for.
+        data.__class__ = IndexedKeyspace
+    return data.index

@@ -1,0 +1,115 @@
+"""The keys of one store, their values and deadlines, changed by the functions of this package, in log order.
+
+A key with a deadline goes when log time has reached it: `pass_time` takes it out, on every member at the same
+entry. Until then it is there for everybody, whatever a clock says.
+"""
+
+import heapq
+from collections.abc import Mapping
+from itertools import count
+from typing import TYPE_CHECKING, TypeAlias
+
+import msgspec
+
+from faultlab.raft.kv.data.collection import Collection
+from faultlab.runtime.resp.encoder import error_line
+
+if TYPE_CHECKING:
+    from faultlab.raft.kv.data.key_index import KeyIndex
+
+GENERATIONS = count(1)
+"""Numbers no store of this process has had: each store draws one when it begins and at each freeze."""
+
+MAX_EXPIRED_AT_ONCE = 10_000
+"""By one entry, some 10 ms of work; the rest goes with the next, which the leader adds while keys are due."""
+_SPARE_DEADLINES = 1000
+
+WRONG_TYPE = error_line("WRONGTYPE Operation against a key holding the wrong kind of value")
+
+
+class ListValue(msgspec.Struct):
+    """A list, and how much it holds."""
+
+    items: list[bytes]
+    size: int
+    generation: int
+    """Of the freeze after which this object was made; an older one belongs to a frozen copy too."""
+
+
+Value: TypeAlias = bytes | ListValue | Collection
+Data: TypeAlias = dict[bytes, Value]
+
+
+def type_name(value: Value | None) -> str:
+    """As TYPE answers it."""
+    if value is None:
+        return "none"
+    if isinstance(value, Collection):
+        return value.kind
+    return "list" if isinstance(value, ListValue) else "string"
+
+
+class Keyspace(dict[bytes, Value]):
+    """The map itself. A function that changes a value (INCR, RPUSH) says `data[key] = value` and leaves the
+    key's deadline; one that makes it anew (SET) says `put`, and one that takes it away `remove`."""
+
+    __slots__ = ("_queue", "expires", "generation", "index", "now_ms")
+
+    def __init__(
+        self, data: Data | None = None, expires: Mapping[bytes, int] | None = None, now_ms: int = 0
+    ) -> None:
+        super().__init__(data or {})
+        self.generation = next(GENERATIONS)
+        """Drawn anew at each freeze."""
+        self.now_ms = now_ms
+        """Log time: the latest stamp of an entry so far (sessions.py)."""
+        self.expires: dict[bytes, int] = dict(expires or {})
+        """By key: the log time at which it goes."""
+        self._queue = [(deadline_ms, key) for key, deadline_ms in self.expires.items()]
+        """A heap: each of `expires`, and some that are not true any more."""
+        heapq.heapify(self._queue)
+        self.index: KeyIndex | None = None
+        """Once somebody has scanned the keys."""
+
+    def put(self, key: bytes, value: Value) -> None:
+        """A new value, without a deadline."""
+        self[key] = value
+        if self.expires:
+            self.expires.pop(key, None)
+
+    def remove(self, key: bytes) -> Value | None:
+        """Takes a key away; what it held, None where it was not there."""
+        if self.expires:
+            self.expires.pop(key, None)
+        return self.pop(key, None)
+
+    def expire_at(self, key: bytes, deadline_ms: int) -> None:
+        """The key, which is there, goes at that log time: at once if that is over."""
+        if deadline_ms <= self.now_ms:
+            self.remove(key)
+            return
+        self.expires[key] = deadline_ms
+        heapq.heappush(self._queue, (deadline_ms, key))
+        if len(self._queue) > 2 * len(self.expires) + _SPARE_DEADLINES:
+            self._queue = [(deadline_ms, key) for key, deadline_ms in self.expires.items()]
+            heapq.heapify(self._queue)
+
+    def pass_time(self, now_ms: int) -> list[bytes]:
+        """Log time moves on to `now_ms`, if that is later: the keys that go, MAX_EXPIRED_AT_ONCE at most."""
+        self.now_ms = now_ms = max(now_ms, self.now_ms)
+        gone: list[bytes] = []
+        while self.is_due(now_ms) and len(gone) < MAX_EXPIRED_AT_ONCE:
+            _, key = heapq.heappop(self._queue)
+            del self[key], self.expires[key]
+            gone.append(key)
+        return gone
+
+    def is_due(self, now_ms: int) -> bool:
+        """Whether a key would go if log time were `now_ms`."""
+        queue, expires = self._queue, self.expires
+        while queue and queue[0][0] <= now_ms:
+            deadline_ms, key = queue[0]
+            if expires.get(key) == deadline_ms:
+                return True
+            heapq.heappop(queue)
+        return False

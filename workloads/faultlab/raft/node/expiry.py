@@ -1,0 +1,55 @@
+"""When keys go: the leader writes the time into the log once a key's deadline is reached.
+
+Members look at no clock, so a key stays until an entry says that it is time. Any stamped one does
+(sessions.py); where none comes the leader adds a TICK: with the requests that it is about to serve, so that
+they find the key gone, and else within a tick of its timer. While nobody leads nothing goes, and nothing can
+be written either.
+"""
+
+from collections.abc import Callable
+
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.kv.commands import stamp
+from faultlab.raft.kv.data.instruction import UNSTAMPED, Op, encode
+from faultlab.raft.kv.store import KeyValueStore
+
+_TICK = encode((int(Op.TICK), UNSTAMPED))
+
+
+class Deadlines:
+    """One member's view of them."""
+
+    def __init__(self, core: Raft, store: KeyValueStore, wall_ms: Callable[[], int]) -> None:
+        self._core = core
+        self._store = store
+        self._wall_ms = wall_ms
+        self._term = self._index = self._stamp_ms = 0
+        """Of the latest TICK that was proposed here."""
+
+    def tick(self, now_ms: int) -> bytes | None:
+        """What to propose ahead of requests that come at `now_ms`; None where no key is due."""
+        store = self._store
+        if not store.expiring or not store.is_due(now_ms) or (self.awaited and self._stamp_ms == now_ms):
+            return None
+        self._stamp_ms = now_ms
+        return stamp(_TICK, now_ms)
+
+    def proposed(self, index: int, term: int) -> None:
+        """The command that `tick` gave has this place in the log."""
+        self._index, self._term = index, term
+
+    @property
+    def awaited(self) -> int:
+        """The index of a TICK that is under way, which reads are to wait for; 0 without one."""
+        under_way = self._index > self._store.applied_index and self._term == self._core.term
+        return self._index if under_way else 0
+
+    def are_due(self) -> bool:
+        """Whether this leader must propose a TICK though nobody asks for anything."""
+        store = self._store
+        return (
+            store.expiring > 0
+            and self._core.role == "leader"
+            and not self.awaited
+            and store.is_due(self._wall_ms())
+        )

@@ -1,0 +1,22 @@
+"""What a `RaftNode` needs of the world around it, so that a simulator can be that world."""
+
+from typing import NamedTuple
+
+from faultlab.raft.storage.store import Storage
+from faultlab.runtime.clock import Clock
+from faultlab.runtime.disk import DiskQueue
+from faultlab.runtime.host import Link, Peers, Scheduler
+
+__all__ = ["Host", "Link", "Peers", "Scheduler"]
+
+
+class Host(NamedTuple):
+    """All of it together."""
+
+    scheduler: Scheduler
+    clock: Clock
+    storage: Storage
+    disk: DiskQueue
+    peers: Peers
+    shares_log: bool = False
+    """Whether other groups of the process wait for the same disk."""

@@ -1,0 +1,95 @@
+"""The gate for commands that are newer than some member's program.
+
+An entry that one member cannot apply ends that member, at every start. So while members of several versions
+run together, as in every rollout, a leader takes a new command only if every member of the configuration is
+known to know it, learners too: they say so with their answers (messages.py). For a member that is silent, the
+version it last announced counts (peer_versions.py). Until then the command is refused, which is definite.
+
+Once one is in the log, the log itself is the memory: the state says which version of the language it needs
+(`KeyValueStore.language`, in snapshots too), and from then on the gate is open for that version, whoever
+leads and whoever is down. A member that is put back to an older program cannot take part any more; the leader
+says so in its log and status, and gives no vote to such a learner.
+"""
+
+import logging
+from collections.abc import Callable, Iterable
+
+from faultlab.raft.core.configuration import NodeId, name_of
+from faultlab.raft.core.raft import Raft
+from faultlab.raft.kv.command_validation import needed_language
+from faultlab.raft.kv.data.table import LANGUAGE
+from faultlab.raft.kv.store import KeyValueStore
+from faultlab.runtime.resp.encoder import error_line
+
+log = logging.getLogger("faultlab.raft")
+
+
+class Gate:
+    """Of one member."""
+
+    def __init__(self, core: Raft, store: KeyValueStore, expected: Callable[[NodeId], int]) -> None:
+        """`expected(peer)`: the version of a peer that is silent; 0 if unknown."""
+        self._expected = expected
+        self._core = core
+        self._store = store
+        self._warned: frozenset[NodeId] = frozenset()
+
+    @property
+    def is_open(self) -> bool:
+        """Whether every command that this program knows may go into the log."""
+        return self._store.language >= LANGUAGE
+
+    def problem(self, command: bytes) -> str | None:
+        """The error line for a write that this leader must not propose yet; None where it may."""
+        needed = needed_language(command)
+        if needed <= self._store.language:
+            return None
+        known = self._core.languages
+        older = [m for m, language in known.items() if language is not None and language < needed]
+        if older:
+            return error_line(
+                f"BUSY {_names(older)} {'runs' if len(older) == 1 else 'run'} an older version, which does"
+                " not know this command; nothing happened, try again once every member runs this one"
+            )
+        silent = [m for m, language in known.items() if language is None and self._expected(m) < needed]
+        if silent:
+            return error_line(
+                "BUSY this command needs a version that not every member is known to run;"
+                f" {_names(silent)} {'was' if len(silent) == 1 else 'were'} not heard lately; nothing"
+                " happened, try again later"
+            )
+        return None
+
+    def problem_at_leader(self, command: bytes) -> str | None:
+        """The error line for a request that the leader's program does not know; None where it does."""
+        leader = self._core.leader
+        if leader is None or needed_language(command) <= self._core.leader_language:
+            return None
+        return error_line(
+            f"BUSY {name_of(leader)}, which leads, runs an older version, which does not know this command;"
+            " nothing happened, try again once every member runs this one"
+        )
+
+    @property
+    def outdated(self) -> frozenset[NodeId]:
+        """Members whose program is too old for what is in the log; empty unless this member leads."""
+        needed = self._store.language
+        if needed == 1:
+            return frozenset()
+        known = self._core.languages
+        return frozenset(m for m, language in known.items() if language is not None and language < needed)
+
+    def look(self) -> None:
+        """To be called now and then: warns of each member that is outdated, once."""
+        outdated = self.outdated
+        for member in sorted(outdated - self._warned):
+            log.warning(
+                "%s runs an older version, which cannot apply commands that this cluster's log holds already:"
+                " it will exit at every start until it runs this version",
+                member,
+            )
+        self._warned = outdated
+
+
+def _names(members: Iterable[NodeId]) -> str:
+    return ", ".join(sorted(map(name_of, members)))

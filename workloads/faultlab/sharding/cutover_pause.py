@@ -1,0 +1,66 @@
+"""The short stop at the end of a move, at who leads the source: requests for keys on their way wait here.
+
+Without it each would go through the log only to be refused there (store/shard_store.py), and whoever has sent
+it would have to ask again and again. So they are sent on as soon as the target is told that the keys are its
+own, and stand in its log behind that. Nothing of safety rests on this: what comes too early, or goes past it,
+is refused when it is applied.
+"""
+
+from collections.abc import Callable
+
+from faultlab.runtime.resp.handler import Slot
+from faultlab.sharding.placement.shard_map import GroupId
+from faultlab.sharding.router.covering import COVERED
+from faultlab.sharding.router.keys import all_keys
+from faultlab.sharding.store.shard_store import CLOSED, ELSEWHERE
+
+MAX_WAITING = 16_384
+"""Further requests are refused at once, to come again."""
+MAX_TICKS = 5
+"""So long a request waits at most; then it is refused, to come again."""
+
+
+class ShortStop:
+    """Of one group."""
+
+    def __init__(self, concerns: Callable[[bytes], bool]) -> None:
+        """`concerns(key)`: whether it is on its way."""
+        self._concerns = concerns
+        self._waiting: list[Slot] = []
+        self._gone: str | None = None
+        self._ticks = 0
+
+    @property
+    def passed(self) -> bool:
+        """Whether nobody waits here any more, as the keys are elsewhere."""
+        return self._gone is not None
+
+    def holds(self, command: bytes, slot: Slot) -> bool:
+        """Whether a request has to wait; then its slot is told when that is over."""
+        if command[0] == COVERED or not any(map(self._concerns, all_keys(command))):
+            return False
+        if self._gone is not None or len(self._waiting) >= MAX_WAITING:
+            slot.resolve(self._gone or CLOSED, None, None)
+        else:
+            self._waiting.append(slot)
+        return True
+
+    def gone(self, to: GroupId) -> None:
+        """The target is being told that it has the keys."""
+        self._gone = f"{ELSEWHERE}{to}"
+        self._tell(self._gone)
+
+    def over(self) -> None:
+        """Nobody has to wait here any more."""
+        self._tell(CLOSED)
+
+    def tick(self) -> None:
+        """Time has passed."""
+        self._ticks += 1
+        if self._ticks % MAX_TICKS == 0:
+            self._tell(CLOSED)
+
+    def _tell(self, answer: str) -> None:
+        waiting, self._waiting = self._waiting, []
+        for slot in waiting:
+            slot.resolve(answer, None, None)

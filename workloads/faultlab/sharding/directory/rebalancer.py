@@ -1,0 +1,159 @@
+"""Keeps the store even, on the node that leads the directory: by plan when nodes come and go, and against
+heat.
+
+The mitigator says what to do about hot spots (mitigator/); here it is done, or only told, and written down.
+"""
+
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from typing import Protocol, TypeAlias
+
+import msgspec
+
+from faultlab.contract.sharding import DecisionStatus, HotSpotKind, Mitigation
+from faultlab.sharding.directory.actions import act, next_by_plan
+from faultlab.sharding.directory.changes import NotNow
+from faultlab.sharding.directory.controller import OTHER_CHANGE, Controller
+from faultlab.sharding.directory.loads import Loads
+from faultlab.sharding.mitigator.contract import Decision, HotSpot, NodeSample, SetRule
+from faultlab.sharding.placement.shard_map import Scattered, ShardMap
+from faultlab.sharding.telling import Teller
+
+Spot: TypeAlias = tuple[HotSpotKind, str]
+"""Its kind and where it is."""
+
+LOOK_S = 0.5
+"""Between two looks at the loads."""
+PICTURE_S = 1.0
+KEPT_DECISIONS = 20
+POPULAR_SHARE = 0.1
+"""Of all operations: a key with at least this much is worth mentioning."""
+
+
+class Looks(Protocol):
+    """The mitigator."""
+
+    settings: Mitigation
+    readers: int
+
+    @property
+    def hot_spots(self) -> tuple[HotSpot, ...]:
+        """Those that stand."""
+        ...
+
+    def look(self, now_s: float, shard_map: ShardMap, samples: Sequence[NodeSample]) -> list[Decision]:
+        """What to do now."""
+        ...
+
+
+class Thermostat:
+    """Of one node; it acts while that leads the directory."""
+
+    def __init__(
+        self,
+        controller: Controller,
+        loads: Loads,
+        teller: Teller,
+        make: Callable[[Mitigation, int], Looks],
+    ) -> None:
+        """`make`: a mitigator with these settings, where so many followers answer reads in any case."""
+        self._controller = controller
+        self._loads = loads
+        self._teller = teller
+        self._make = make
+        self._mitigator: Looks | None = None
+        self._next_look_s = self._next_picture_s = 0.0
+        self.decisions: deque[DecisionStatus] = deque(maxlen=KEPT_DECISIONS)
+        """The latest, the newest last."""
+
+    def stop(self) -> None:
+        """Another node directs the store."""
+        self._mitigator = None
+
+    def advance(self, now_s: float, current: ShardMap) -> None:
+        """For the directory's leader, whenever time passes."""
+        if now_s >= self._next_picture_s:
+            self._next_picture_s = now_s + PICTURE_S
+            self._tell_loads(now_s)
+        planned = next_by_plan(current, self._loads.by_shard(now_s) or None)
+        if planned is not current:
+            self._controller.change(planned, lambda _: None)
+        elif now_s >= self._next_look_s:
+            self._next_look_s = now_s + LOOK_S
+            self._look(now_s, current)
+
+    def _tell_loads(self, now_s: float) -> None:
+        picture = self._loads.picture(now_s)
+        busiest = max(picture.nodes, key=picture.nodes.__getitem__, default=None)
+        if busiest is not None:
+            message = (
+                f"sees that {busiest} is the busiest node, with {picture.nodes[busiest]:.0f} operations/s"
+            )
+            self._teller.tell("LoadSeen", message, "checkpoint", detail=msgspec.json.encode(picture).decode())
+
+    def _look(self, now_s: float, current: ShardMap) -> None:
+        settings = current.mitigation
+        if settings.mode == "off":
+            self._mitigator = None
+            return
+        if self._mitigator is None:
+            self._mitigator = self._make(settings, current.readers)
+        # It goes on with other settings: what it has split and when it acted last it knows alone.
+        mitigator = self._mitigator
+        mitigator.settings, mitigator.readers = settings, current.readers
+        before = {(spot.kind, spot.where): spot for spot in mitigator.hot_spots}
+        decisions = mitigator.look(now_s, current, self._loads.samples(now_s))
+        self._tell_spots(now_s, before, {(spot.kind, spot.where): spot for spot in mitigator.hot_spots})
+        new = current
+        done: list[Decision] = []
+        for decision in decisions:
+            if settings.mode == "observe" or decision.action is None:
+                self._write_down(decision, acted=False)
+                continue
+            if isinstance(decision.action, SetRule) and isinstance(decision.action.rule, Scattered):
+                self._controller.scatter(decision.action.rule, partial(self._scattered, decision))
+                continue
+            try:
+                new = act(new, decision.action, decision.what)
+                done.append(decision)
+            except NotNow as error:
+                self._write_down(decision, acted=False, why=str(error))
+        if new is not current:
+            self._controller.change(new, lambda changed: self._changed(done, changed))
+
+    def _tell_spots(self, now_s: float, before: Mapping[Spot, HotSpot], now: Mapping[Spot, HotSpot]) -> None:
+        for key in now.keys() - before.keys():
+            spot = now[key]
+            cause = "" if spot.kind == "node" else f" because of {spot.where}"
+            message = f"says that {spot.node} is a hot spot{cause}: it carries {spot.heat:.2f} times the mean"
+            self._teller.tell("HotSpotFound", message, detail=spot.where)
+        for key in before.keys() - now.keys():
+            message = f"says that {describe_relief(before[key], self._loads, now_s)}"
+            self._teller.tell("HotSpotGone", message, detail=key[1])
+
+    def _scattered(self, decision: Decision, why_not: str) -> None:
+        self._write_down(decision, acted=not why_not, why=why_not)
+
+    def _changed(self, decisions: Sequence[Decision], changed: bool) -> None:
+        for decision in decisions:
+            self._write_down(decision, acted=changed, why="" if changed else OTHER_CHANGE)
+
+    def _write_down(self, decision: Decision, *, acted: bool, why: str = "") -> None:
+        what = f"{decision.what} ({why})" if why else decision.what
+        kind = "CureEnded" if decision.spot is None else "CureApplied" if acted else "CureRefused"
+        self._teller.tell(kind, f"decides: {what}", detail=decision.cure)
+        self.decisions.append(DecisionStatus(self._teller.clock.wall_time(), decision.cure, what, acted))
+
+
+def describe_relief(spot: HotSpot, loads: Loads, now_s: float) -> str:
+    """How a hot spot ended. It is the node that cools down: the key may be as popular as before."""
+    if all(sample.node != spot.node for sample in loads.samples(now_s)):
+        return f"{spot.node}, which was a hot spot, no longer reports its load"
+    relief = f"{spot.node} no longer stands out"
+    if spot.kind == "key" and spot.key is not None:
+        name = spot.key.decode("utf-8", "replace")
+        share = next((hot.share for hot in loads.hot_keys(now_s) if hot.key == name), 0.0)
+        if share >= POPULAR_SHARE:
+            return f"{relief}, although {spot.where} still gets {share:.0%} of all operations"
+    return relief

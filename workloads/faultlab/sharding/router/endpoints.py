@@ -1,0 +1,99 @@
+"""The two ports for clients: one for plain Redis clients, and one for clients of Redis Cluster.
+
+On the client port any node takes any request and forwards it. On the cluster port a node behaves as in Redis
+Cluster: every request for a shard that another node leads is answered with `-MOVED`, or with `-ASK` while a
+finished move is not in the map yet. Serving some of them would reorder a pipeline, because the client sends
+the redirected ones again afterwards. DBSIZE, KEYS and SCAN cover the shards that the node leads.
+"""
+
+from collections.abc import Callable, Mapping
+
+import msgspec
+
+from faultlab.runtime.resp.handler import CommandSpec, Kind, Slot
+from faultlab.sharding.commands import COMMANDS, confine, prepare
+from faultlab.sharding.router.cross_shard import Wide
+from faultlab.sharding.router.keys import first_key
+from faultlab.sharding.router.scans.listing import SUM_UP
+from faultlab.sharding.router.scatter_gather import Gatherer
+
+Sections = dict[str, dict[str, object]]
+
+_decode = msgspec.msgpack.Decoder(list).decode
+
+
+class Door:
+    """For everybody."""
+
+    commands: Mapping[str, CommandSpec] = {
+        name: msgspec.structs.replace(spec, may_overtake=spec.kind is Kind.WRITE)
+        for name, spec in COMMANDS.items()
+    }
+    """The router retries each request by itself during a move or an election, so writes can change order."""
+
+    def __init__(self, gatherer: Gatherer, info: Callable[[], Sections]) -> None:
+        """`info()`: what INFO tells of this node."""
+        self._gatherer = gatherer
+        self._topology = gatherer.topology
+        self._submit_alone = gatherer.router.submit
+        self._info = info
+
+    def prepare(self, spec: CommandSpec, args: list[bytes], user: str) -> bytes | str:
+        """As `Handler.prepare`."""
+        return prepare(spec, args, user)
+
+    def unwrap(self, spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[bytes]] | str:
+        """As `Handler.unwrap`: no command carries another."""
+        return spec, args
+
+    def prepare_transaction(self, *_: object) -> bytes | str:
+        """As `Handler.prepare_transaction`: never asked, there is no EXEC."""
+        raise NotImplementedError
+
+    def confine(self, command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
+        """As `Handler.confine`."""
+        return confine(command, prefixes)
+
+    def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
+        """As `Handler.submit`."""
+        if type(command) is Wide:
+            self._gatherer.submit(kind, command, slot)
+        else:
+            self._submit_alone(kind, command, first_key(command), slot)
+
+    def info(self) -> Sections:
+        """As `Handler.info`."""
+        return {**self._info(), "Cluster": {"cluster_enabled": int(self._topology.speaks_slots)}}
+
+
+class MapDoor(Door):
+    """For clients that keep a map."""
+
+    _replica_reads = False
+    """The client has sent READONLY. Otherwise a replica could answer a read ahead of a redirected write."""
+
+    def for_connection(self) -> "MapDoor":
+        """As `PerConnection.for_connection`."""
+        return MapDoor(self._gatherer, self._info)
+
+    def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
+        """As `Handler.submit`."""
+        if not self._topology.speaks_slots:
+            key = None
+        elif type(command) is Wide:
+            args = _decode(command)
+            op = args[0]
+            if op in SUM_UP:
+                self._gatherer.node_keys.submit(args, slot)
+                return
+            if op in (b"READONLY", b"READWRITE"):
+                self._replica_reads = op == b"READONLY"
+            key = args[1] if type(op) is int else None
+        else:
+            key = first_key(command)
+        reads = kind is Kind.READ and self._replica_reads
+        redirect = None if key is None else self._topology.elsewhere(key, reads=reads)
+        if redirect is None:
+            super().submit(kind, command, slot)
+        else:
+            slot.resolve(redirect, None, None)

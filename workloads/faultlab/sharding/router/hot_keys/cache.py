@@ -1,0 +1,71 @@
+"""Reads of hot keys that any node answers from what it heard a moment ago (`Cached`).
+
+An answer may be as old as the rule says, counted from when this node asked for it, so that no clock but its
+own matters. While one request is under way others wait for its answer, if that comes in time for them.
+"""
+
+from collections.abc import Callable
+from typing import TypeAlias
+
+from faultlab.runtime.resp.encoder import Result
+from faultlab.runtime.resp.handler import Slot
+from faultlab.sharding.router.continuation import Then, is_error
+
+MAX_ANSWERS = 256
+"""Kept at once; the oldest goes."""
+
+Ask: TypeAlias = Callable[[Slot], None]
+"""Asks the shard."""
+Give: TypeAlias = Callable[[Result, Slot], None]
+"""Answers a client with what is known here, as soon as the node's capacity allows."""
+
+
+class _Heard:
+    """What became of one request."""
+
+    __slots__ = ("asked_s", "result", "there", "waiting")
+
+    def __init__(self, asked_s: float) -> None:
+        self.asked_s = asked_s
+        self.there = False
+        self.result: Result = None
+        self.waiting: list[Slot] = []
+
+
+class Cache:
+    """Of one node."""
+
+    def __init__(self, time_s: Callable[[], float]) -> None:
+        self._time_s = time_s
+        self._heard: dict[bytes, _Heard] = {}
+
+    def read(self, command: bytes, for_s: float, slot: Slot, ask: Ask, give: Give) -> None:
+        """Answers a read with what is at most `for_s` old."""
+        now_s = self._time_s()
+        heard = self._heard.get(command)
+        if heard is not None and now_s - heard.asked_s <= for_s:
+            if heard.there:
+                give(heard.result, slot)
+            else:
+                heard.waiting.append(slot)
+            return
+        heard = _Heard(now_s)
+        self._heard.pop(command, None)
+        self._heard[command] = heard
+        if len(self._heard) > MAX_ANSWERS:
+            del self._heard[next(iter(self._heard))]
+
+        def answered(result: Result) -> None:
+            heard.result, heard.there = result, True
+            if is_error(result) and self._heard.get(command) is heard:
+                del self._heard[command]
+            slot.resolve(result, None, None)
+            waiting, heard.waiting = heard.waiting, []
+            in_time = self._time_s() - heard.asked_s <= for_s
+            for other in waiting:
+                if in_time or is_error(result):
+                    give(result, other)
+                else:
+                    self.read(command, for_s, other, ask, give)
+
+        ask(Then(answered))

@@ -1,0 +1,1 @@
+"""Commands that read many keys across shards: RANGE, COUNT, SUM, DBSIZE, KEYS and SCAN."""

@@ -1,0 +1,107 @@
+"""Clients' requests that concern more than one shard: who is asked for what, and what the client is told."""
+
+from collections.abc import Callable
+from typing import Any, Final
+
+import msgspec
+
+from faultlab.raft.kv.data.instruction import Op
+from faultlab.runtime.host import Timer
+from faultlab.runtime.resp.encoder import Result
+from faultlab.runtime.resp.handler import Kind, Slot
+from faultlab.sharding.directory.maps import Maps
+from faultlab.sharding.placement.intervals import EVERYTHING, Interval
+from faultlab.sharding.placement.space import PLACES, SLOTS, Space
+from faultlab.sharding.router import cluster
+from faultlab.sharding.router.by_keys import ByKeys, Shards, Word
+from faultlab.sharding.router.cross_shard import Wide
+from faultlab.sharding.router.hot_keys.dispatch import Ruled
+from faultlab.sharding.router.router import Router
+from faultlab.sharding.router.scans import listing
+from faultlab.sharding.router.scans.node_keys import NodeKeys
+from faultlab.sharding.router.scans.range_commands import Between
+from faultlab.sharding.router.scans.shard_scan import Answers, Survey, Territories
+from faultlab.sharding.router.topology import Topology
+from faultlab.sharding.service import Service
+
+_decode = msgspec.msgpack.Decoder(list).decode
+_encode = msgspec.msgpack.Encoder().encode
+
+PLEASANTRIES: Final = (b"READONLY", b"READWRITE", b"ASKING")
+"""What clients of Redis Cluster say before they ask a node for keys that it does not lead."""
+COUNT_IN_SLOT: Final = b"COUNTKEYSINSLOT"
+"""The subcommand of CLUSTER that looks into a slot."""
+
+
+class Gatherer:
+    """Of one node."""
+
+    def __init__(self, node: str, router: Router, maps: Maps, timer: Timer, service: Service) -> None:
+        Ruled(router, maps, timer, service)
+        self.topology = Topology(node, router, maps)
+        self.node_keys = NodeKeys(self.topology, router, maps, timer)
+        self.router = router
+        self._maps = maps
+        self._timer = timer
+        self._shards = Shards(router, maps, timer.time)
+        self._territories = Territories(maps)
+        self._between = Between(self.survey, self._shards)
+
+    def submit(self, kind: Kind, command: Wide, slot: Slot) -> None:
+        """A request that commands.py has prepared."""
+        args = _decode(command)
+        op = args[0]
+        if op in listing.SUM_UP:
+            self._list(args, slot)
+        elif type(op) is int:
+            ByKeys(self._shards, kind, op, words_of(args), slot).start()
+        elif op == b"CLUSTER":
+            self._tell_map(args[1:], slot)
+        elif op in PLEASANTRIES:
+            slot.resolve("+OK", None, None)
+        else:
+            self._between.submit(args, slot)
+
+    def _list(self, args: list[Any], slot: Slot) -> None:
+        """DBSIZE, KEYS and SCAN."""
+        book, shards = self.router.book, 0 if self._maps.current is None else len(self._maps.current.shards)
+        sum_up = listing.SUM_UP[args[0]]
+        if not book.counters and not book.scattered:
+            self._survey(EVERYTHING[0], listing.ask_shard(args, shards), slot, sum_up)
+        elif args[0] == Op.DBSIZE:
+            self._between.submit([b"COUNT", b"", None, 0, False, False, None], slot)
+        else:
+            asked = listing.ask_shard(listing.without_names(args), shards)
+            self._survey(EVERYTHING[0], asked, slot, lambda found: listing.renamed(args, sum_up(found)))
+
+    def _tell_map(self, args: list[Any], slot: Slot) -> None:
+        if args[0] != COUNT_IN_SLOT or not self.topology.speaks_slots:
+            slot.resolve(cluster.answer(self.topology, args), None, None)
+            return
+        number: int = args[1]
+
+        def answer(answers: Answers) -> Result:
+            keys = [key for keys in answers.values() if isinstance(keys, list) for key in keys]
+            return sum(isinstance(key, bytes) and Space().slot(key) == number for key in keys)
+
+        end = PLACES[number + 1] if number + 1 < SLOTS else None
+        self._survey(Interval(PLACES[number], end), _encode((Op.KEYS, b"*", None)), slot, answer)
+
+    def survey(self, region: Interval, command: bytes, then: Callable[[Answers | str], None]) -> None:
+        """Has every shard that has some of the region answer; then the answers, or an error line."""
+        Survey(self.router, self._maps, self._timer, self._territories, region, command, then).go_on()
+
+    def _survey(
+        self, region: Interval, command: bytes, slot: Slot, answer: Callable[[Answers], Result]
+    ) -> None:
+        def then(answers: Answers | str) -> None:
+            slot.resolve(answers if isinstance(answers, str) else answer(answers), None, None)
+
+        self.survey(region, command, then)
+
+
+def words_of(args: list[Any]) -> list[Word]:
+    """The keys of a command, or its pairs of key and value: of those with the same key the last."""
+    if args[0] == Op.MSET:
+        return list(dict(zip(args[1::2], args[2::2], strict=True)).items())
+    return [(key,) for key in args[1:]]

@@ -1,6 +1,0 @@
-"""Requests that no single shard can answer."""
-
-
-class Wide(bytes):
-    """A prepared command, as any other, that gather.py has to look at: it concerns several shards, or the
-    store as a whole. A type and no mark in the bytes, so that all others pay one comparison for it."""

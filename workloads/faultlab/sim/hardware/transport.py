@@ -1,0 +1,165 @@
+"""Frames between members: from one's link, over the network, to the other's node.
+
+What runtime/peers does with sockets: a link per peer, a handshake per connection that tells whose data
+speaks, and silence where a connection is cut.
+"""
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Protocol
+
+from faultlab.runtime.peers.frames import FIRST_CHANNEL
+from faultlab.sim.hardware.network import Channel, Network
+from faultlab.sim.loop import Loop
+from faultlab.sim.trace import Recorder
+
+if TYPE_CHECKING:
+    from faultlab.sim.hardware.machine import Machine, Process
+
+
+class Connected(Protocol):
+    """What the connections need of the simulation."""
+
+    loop: Loop
+    network: Network
+    recorder: Recorder
+
+    def machine_of(self, member_id: str) -> "Machine[Any]":
+        """The machine that a member runs on."""
+        ...
+
+    def request_sent(self, channel: int) -> None:
+        """A member has sent something that must not arrive twice."""
+        ...
+
+    def admits(self, changed: "Process[Any]") -> bool:
+        """Whether this process may speak, though its id was known under other data before."""
+        ...
+
+
+class SimLink:
+    """From one process to one member; `runtime/host.py`'s Link."""
+
+    __slots__ = ("_transport", "channel", "machine", "process", "target")
+
+    def __init__(self, transport: "Transport", process: "Process[Any]", target: str) -> None:
+        self._transport = transport
+        self.process = process
+        self.target = target
+        """An id."""
+        self.machine: Machine[Any] = transport.world.machine_of(target)
+        """Where that member is, if it is anywhere."""
+        self.channel: Channel = transport.channel_between(process.machine, self.machine)
+
+    @property
+    def connected(self) -> bool:
+        """A connection that is cut shows so only by its silence."""
+        return True
+
+    def send_urgent(self, channel: int, payload: bytes) -> None:
+        """As Link.send_urgent."""
+        self._transport.send(self, channel, payload)
+
+    send_bulk = send_urgent
+
+    def send_request(self, channel: int, payload: bytes) -> bool:
+        """As Link.send_request: it may be lost on the way, but it was sent."""
+        self._transport.send(self, channel, payload)
+        self._transport.world.request_sent(channel)
+        return not self.process.ended
+
+
+class SimPeers:
+    """The links of one process; `runtime/host.py`'s Peers."""
+
+    def __init__(self, transport: "Transport", process: "Process[Any]") -> None:
+        self._transport = transport
+        self._process = process
+        self.links: dict[str, SimLink] = {}
+
+    def update_peers(self, peers: Mapping[str, tuple[str, int]]) -> None:
+        """Links to these and no other."""
+        for gone in [member for member in self.links if member not in peers]:
+            del self.links[gone]
+        for member in peers:
+            self.heard_from(member)
+
+    def heard_from(self, member: str) -> None:
+        """Whoever is heard can be answered."""
+        if member not in self.links:
+            self.links[member] = SimLink(self._transport, self._process, member)
+
+
+class Transport:
+    """All connections of one world."""
+
+    def __init__(self, world: Connected) -> None:
+        self.world = world
+        self._loop = world.loop
+        self._network = world.network
+        self._recorder = world.recorder
+        self._frames = 0
+        self._lost = 0
+        """The last of the frames that arrive nowhere, if they are under way."""
+
+    def channel_between(self, source: "Machine[Any]", target: "Machine[Any]") -> Channel:
+        """The network's link."""
+        return self._network.channel(source.name, target.name)
+
+    def send(self, link: SimLink, channel: int, payload: bytes) -> None:
+        """A frame sets out."""
+        process = link.process
+        if process.ended:
+            return
+        self._frames += 1
+        number = self._frames
+        self._recorder.frame("sent", process.machine.name, link.machine.name, number, channel, payload)
+        repeatable = channel == FIRST_CHANNEL
+        arrivals = self._network.arrivals(link.channel, repeatable)
+        if not arrivals:
+            self._drop(link, number, channel)
+        receiver = link.machine.process
+        life = 0 if receiver is None else receiver.life
+        for when in arrivals:
+            self._loop.at(when, self._arrive, link, life, number, channel, payload)
+
+    def lose_all(self) -> None:
+        """What is under way never arrives."""
+        self._lost = self._frames
+
+    def _drop(self, link: SimLink, number: int, channel: int) -> None:
+        source, target = link.process.machine.name, link.machine.name
+        self._recorder.frame("dropped", source, target, number, channel, b"")
+
+    def _arrive(self, link: SimLink, life: int, number: int, channel: int, payload: bytes) -> None:
+        sender = link.process
+        receiver = link.machine.process
+        if (
+            receiver is None
+            or receiver.id != link.target
+            or link.channel.cuts
+            or number <= self._lost
+            # Only the protocol's own messages survive the connection that they were sent on.
+            or (channel != FIRST_CHANNEL and (receiver.life != life or sender.ended))
+            or not (self._still_connected(sender, receiver) or self._introduced(sender, receiver))
+        ):
+            self._drop(link, number, channel)
+            return
+        self._recorder.frame("received", sender.machine.name, link.machine.name, number, channel, b"")
+        receiver.enter(receiver.node.received, sender.id, channel, payload)
+
+    def _still_connected(self, sender: "Process[Any]", receiver: "Process[Any]") -> bool:
+        """Who is connected can be answered, also once it is in no configuration that the receiver knows."""
+        if sender not in receiver.met:
+            return False
+        receiver.peers.heard_from(sender.id)
+        return True
+
+    def _introduced(self, sender: "Process[Any]", receiver: "Process[Any]") -> bool:
+        """The handshake: an id's data under another uuid than before is refused."""
+        known = receiver.known.setdefault(sender.id, sender.uuid)
+        if known != sender.uuid and not self.world.admits(sender):
+            return False
+        receiver.met[sender] = None
+        receiver.peers.heard_from(sender.id)
+        receiver.node.learned(sender.id, sender.uuid)
+        return True

@@ -1,0 +1,1 @@
+"""Observes simulated members: safety invariants and coverage marks."""
