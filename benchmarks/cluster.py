@@ -35,13 +35,14 @@ import yaml
 from rich.console import Console
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
-from faultlab_cli import lab, where
-from faultlab_cli.kube import Kube
-from faultlab_cli.operator_pod import OperatorPod
+from faultlab_cli import lab
+from faultlab_cli.cluster import contexts
+from faultlab_cli.cluster.kube import Kube
+from faultlab_cli.cluster.operator_pod import OperatorPod
+from faultlab_cli.cluster.preflight import prepare
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, World
 from faultlab_cli.outputs import file_argument
-from faultlab_cli.preflight import prepare
-from faultlab_cli.run import load_scenario, run_scenario
+from faultlab_cli.runs.run import load_scenario, run_scenario
 
 SCENARIO = Path(__file__).parents[1] / "chaos" / "scenarios" / "raft-leader-partition.yaml"
 PARTITIONS = "/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/networkpartitions"
@@ -310,8 +311,8 @@ def await_it(probe: Callable[[], T | None], what: str) -> T:
 @contextlib.contextmanager
 def opened(options: argparse.Namespace) -> Iterator[tuple[Kube, list[str], Callable[[], Usage]]]:
     """The cluster, kubectl's options for it, and how to ask what the lab's parts use."""
-    if where.chosen(options.world, options.kubeconfig, options.context) is World.kubernetes:
-        kube = where.existing(World.kubernetes, options.kubeconfig, options.context)
+    if contexts.chosen(options.world, options.kubeconfig, options.context) is World.kubernetes:
+        kube = contexts.existing(World.kubernetes, options.kubeconfig, options.context)
         asked = [("--context", options.context), ("--kubeconfig", options.kubeconfig)]
         flags = [f"{name}={value}" for name, value in asked if value]
         yield kube, flags, lambda: usage_by_kubelets(kube, options.lab_namespace)
@@ -319,7 +320,7 @@ def opened(options: argparse.Namespace) -> Iterator[tuple[Kube, list[str], Calla
     with tempfile.TemporaryDirectory() as home:
         os.environ["FAULTLAB_HOME"] = home
         with lab.held() as info:
-            kube = where.existing(World.embedded, None, None)
+            kube = contexts.existing(World.embedded, None, None)
             yield kube, [f"--kubeconfig={info.kubeconfig}"], lambda: usage_by_proc(home)
 
 

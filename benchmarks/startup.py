@@ -16,7 +16,7 @@ from pathlib import Path
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
-from faultlab_cli.kube import Kube, connect
+from faultlab_cli.cluster.kube import Kube, connect
 from faultlab_cli.outputs import file_argument
 
 NAMESPACE = "faultlab"

@@ -25,7 +25,7 @@ from faultlab.runtime.hosted.member import HostedMember
 from faultlab.runtime.hosted.protocol import Request
 from faultlab.runtime.hosted.system import HostedSystem
 from faultlab.sharding.member import ShardMember
-from faultlab_chaos.agent.numbers import Numbers
+from faultlab_chaos.agent.metrics import Numbers
 from faultlab_operator.http.metrics import FAMILIES
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "metrics.md"

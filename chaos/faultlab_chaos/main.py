@@ -93,7 +93,7 @@ class KeyFile:
 
 async def _heals_at_end(at_end: str, daemon_set: str) -> bool:
     """Whether what stands is to be undone now."""
-    from faultlab_chaos.agent.successor import ApiServer, Successor, find_successor  # See `fast_imports`.
+    from faultlab_chaos.agent.handover import ApiServer, Successor, find_successor  # See `fast_imports`.
 
     why = f"--at-end {at_end}"
     if at_end == "ask":

@@ -17,8 +17,8 @@ from faultlab.sim.campaign import Tally, run_campaign
 from faultlab.sim.case import CASE_FILE, DIAGRAM_FILE, TRACE_FILE, Case, read_case, shrink_case, write_case
 from faultlab.sim.outcome import Outcome
 from faultlab.sim.simulation import Simulation
-from faultlab_cli.documents import Output, show
 from faultlab_cli.errors import CliError
+from faultlab_cli.terminal.documents import Output, show
 
 MAX_FAILURES = 3
 """Failing seeds that are shrunk and written; of further ones only the number is told."""

@@ -7,12 +7,12 @@ import sys
 
 import typer
 
-from faultlab_cli import lazily
+from faultlab_cli import lazy_commands
 from faultlab_cli.errors import CliError
-from faultlab_cli.escaping import escape_controls
-from faultlab_cli.pipes import EXIT_CLOSED, ReaderGone
+from faultlab_cli.terminal.broken_pipe import EXIT_CLOSED, ReaderGone
+from faultlab_cli.terminal.escaping import escape_controls
 
-COMMANDS: lazily.Sections = {
+COMMANDS: lazy_commands.Sections = {
     "Run and judge": {
         "run": "commands.runs:run",
         "scenarios": "commands.library:scenarios",
@@ -56,7 +56,9 @@ COMMANDS: lazily.Sections = {
 
 INTERRUPTED = 130
 
-app = typer.Typer(name="faultlab", cls=lazily.group(COMMANDS), no_args_is_help=True, **lazily.COMPLETED)
+app = typer.Typer(
+    name="faultlab", cls=lazy_commands.group(COMMANDS), no_args_is_help=True, **lazy_commands.COMPLETED
+)
 
 
 @app.callback()

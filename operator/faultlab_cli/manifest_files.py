@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.escaping import single_line
+from faultlab_cli.terminal.escaping import single_line
 from faultlab_kube import parsing
 from faultlab_kube.errors import InputError
 from faultlab_kube.schema import check_types

@@ -15,10 +15,10 @@ from faultlab.contract.labels import SYSTEM_NAME
 from faultlab.contract.ports import CLIENT_PORT
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.resp.inline import split_words
+from faultlab_cli.cluster.kube import Kube
+from faultlab_cli.cluster.remote import Forwarder
 from faultlab_cli.errors import CliError
-from faultlab_cli.escaping import escape_controls
-from faultlab_cli.kube import Kube
-from faultlab_cli.remote import Forwarder
+from faultlab_cli.terminal.escaping import escape_controls
 from faultlab_embedded.remote.client import PodName
 
 ANSWER_TIMEOUT_S = 15.0

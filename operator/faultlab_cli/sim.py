@@ -9,11 +9,11 @@ from typing import Annotated
 import typer
 
 from faultlab.systems import HOSTED
-from faultlab_cli.documents import Output
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazily import PLAIN
+from faultlab_cli.lazy_commands import PLAIN
 from faultlab_cli.options import output_option
 from faultlab_cli.outputs import check_file, check_folder
+from faultlab_cli.terminal.documents import Output
 
 _OF_CAMPAIGNS = {
     "seeds": "--seeds",
@@ -85,7 +85,7 @@ def simulate(
         _refuse(context, _OF_CAMPAIGNS | {"rule": "--break-rule"}, "--case takes its settings from the file")
     from faultlab.sim.simulation import simulation_of
     from faultlab_cli import campaigns
-    from faultlab_cli.console import PipedConsole
+    from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole(stderr=output is not Output.table)
     simulation = simulation_of(context.info_name or "")

@@ -5,10 +5,10 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from faultlab_cli.documents import Output, show
 from faultlab_cli.errors import CliError
-from faultlab_cli.lazily import PLAIN
+from faultlab_cli.lazy_commands import PLAIN
 from faultlab_cli.options import output_option
+from faultlab_cli.terminal.documents import Output, show
 
 if TYPE_CHECKING:
     from faultlab.raft.storage.inspection import WalReport
@@ -45,7 +45,7 @@ def inspect(
     if as_json or output is not Output.table:
         show(_named(reports), Output.json if as_json else output)
         return
-    from faultlab_cli.console import PipedConsole
+    from faultlab_cli.terminal.console import PipedConsole
     from faultlab_cli.wal_pages import print_page
 
     console = PipedConsole()
@@ -61,7 +61,7 @@ def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = 
     if as_json or output is not Output.table:
         show(_named(reports), Output.json if as_json else output)
     else:
-        from faultlab_cli.console import PipedConsole
+        from faultlab_cli.terminal.console import PipedConsole
         from faultlab_cli.wal_pages import verdict
 
         console = PipedConsole()

@@ -7,7 +7,7 @@ from lab import Lab, eventually
 
 from faultlab.checker import check
 from faultlab.history import Event, read_events
-from faultlab_cli.kube import pod_proxy
+from faultlab_cli.cluster.kube import pod_proxy
 
 API = "faultlab.dev/v1alpha1"
 NAME = "demo"

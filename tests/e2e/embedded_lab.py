@@ -11,7 +11,7 @@ from pathlib import Path
 
 from lab import Lab, eventually, plain_environment
 
-from faultlab_cli.kube import Kube, connect
+from faultlab_cli.cluster.kube import Kube, connect
 from faultlab_embedded import world
 
 LIST_TABLES = """

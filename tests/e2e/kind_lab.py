@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 from lab import ROOT, SYSTEM_NAMESPACE, Lab, plain_environment
 
-from faultlab_cli.kube import Kube, connect
+from faultlab_cli.cluster.kube import Kube, connect
 
 OPERATOR = "app.kubernetes.io/name=faultlab-operator"
 AGENT = "app.kubernetes.io/name=faultlab-agent"

@@ -13,8 +13,8 @@ from typing import Any, TypeVar
 
 import yaml
 
+from faultlab_cli.cluster.kube import Kube, pod_proxy
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import Kube, pod_proxy
 
 ROOT = Path(__file__).parents[2]
 FAULTLAB = [sys.executable, "-c", "from faultlab_cli.main import main; main()"]

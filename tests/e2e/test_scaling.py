@@ -28,7 +28,7 @@ from clusters import (
 )
 from lab import Lab, eventually
 
-from faultlab_cli.kube import pod_proxy
+from faultlab_cli.cluster.kube import pod_proxy
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 SETTLES_WITHIN_S = 90

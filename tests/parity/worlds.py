@@ -17,7 +17,7 @@ from aiohttp import web
 from parity.player import Side
 from real_api import CRDS, STARTS_WITHIN_S, TOKEN, RealApi, find_programs
 
-from faultlab_cli.transport import http_client
+from faultlab_cli.cluster.transport import http_client
 from faultlab_embedded.apiserver import credentials
 from faultlab_embedded.apiserver.app import SHUTDOWN_TIMEOUT_S, build_app
 from faultlab_embedded.apiserver.settings import Settings

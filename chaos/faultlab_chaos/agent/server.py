@@ -20,7 +20,7 @@ from faultlab_chaos.agent import capabilities
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.agent.injections import InjectionKeeper
 from faultlab_chaos.agent.limits import MAX_BODY_BYTES
-from faultlab_chaos.agent.numbers import Numbers
+from faultlab_chaos.agent.metrics import Numbers
 from faultlab_chaos.agent.probes import Probes
 from faultlab_chaos.contract.wire import (
     Capabilities,

@@ -4,8 +4,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from faultlab_cli.documents import Output, show
 from faultlab_cli.options import output_option
+from faultlab_cli.terminal.documents import Output, show
 
 if TYPE_CHECKING:
     from faultlab_embedded.world import WorldInfo
@@ -20,7 +20,7 @@ def up(output: OutputOfWorld = Output.table) -> None:
     from faultlab_cli.lab import start
 
     info = start(persist=True)
-    from faultlab_cli.page import page_in
+    from faultlab_cli.cluster.page import page_in
 
     page = page_in(info, lambda said: typer.echo(said, err=True))
     if output is not Output.table:
@@ -54,7 +54,7 @@ def status(output: OutputOfWorld = Output.table) -> None:
     if info is None:
         typer.echo("The embedded world is not running; `faultlab up` starts it.")
         raise typer.Exit(1)
-    from faultlab_cli.page import page_in
+    from faultlab_cli.cluster.page import page_in
 
     typer.echo(f"The embedded world has been up since {info.started_at} (process {info.pid}).")
     typer.echo(f"  page     {page_in(info)}")
@@ -65,7 +65,7 @@ def status(output: OutputOfWorld = Output.table) -> None:
 def _document(info: "WorldInfo | None") -> dict[str, Any]:
     if info is None:
         return {"running": False}
-    from faultlab_cli.page import page_in
+    from faultlab_cli.cluster.page import page_in
 
     return {
         "running": True,

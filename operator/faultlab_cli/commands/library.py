@@ -5,11 +5,12 @@ from typing import Annotated
 
 import typer
 
-from faultlab_cli import completing, documents
-from faultlab_cli.documents import Output
-from faultlab_cli.lazily import PLAIN
+from faultlab_cli import completion
+from faultlab_cli.lazy_commands import PLAIN
 from faultlab_cli.library import FAULTS, SCENARIOS, Shelf
 from faultlab_cli.options import output_option
+from faultlab_cli.terminal import documents
+from faultlab_cli.terminal.documents import Output
 
 
 def _commands(shelf: Shelf, about: str, use: str, names: Callable[[str], list[str]]) -> typer.Typer:
@@ -47,11 +48,11 @@ scenarios = _commands(
     SCENARIOS,
     "List the scenarios that come with the lab; `show NAME` prints one to start from.",
     "`faultlab run NAME` runs one; `faultlab scenarios show NAME > mine.yaml` gives you a copy to edit.",
-    completing.scenarios,
+    completion.scenarios,
 )
 faults = _commands(
     FAULTS,
     "List the faults that come with the lab; `show NAME` prints one to start from.",
     "`faultlab faults show NAME | faultlab apply -f -` injects one.",
-    completing.faults,
+    completion.faults,
 )

@@ -47,7 +47,7 @@ def lock(
     the backend or the command cannot be used; and 75 if the lock was lost and the command was
     stopped. The command finds the fencing token, where the backend has one, in FAULTLAB_LOCK_TOKEN.
     """
-    from faultlab_cli.locking import run_locked
+    from faultlab_cli.lock.runner import run_locked
 
     raise typer.Exit(
         run_locked(

@@ -5,8 +5,8 @@ from typing import Annotated
 import typer
 
 from faultlab import __version__
-from faultlab_cli.documents import Output, show
 from faultlab_cli.options import output_option
+from faultlab_cli.terminal.documents import Output, show
 
 
 def doctor(
@@ -16,8 +16,8 @@ def doctor(
     ] = Output.table,
 ) -> None:
     """Check what this machine supports, and show how to enable anything that is missing."""
-    from faultlab_cli.console import PipedConsole
     from faultlab_cli.doctor import run_doctor
+    from faultlab_cli.terminal.console import PipedConsole
 
     raise typer.Exit(run_doctor(PipedConsole(markup=True), as_json, output))
 

@@ -4,10 +4,10 @@ from typing import Annotated
 
 import typer
 
-from faultlab_cli import completing
-from faultlab_cli.documents import Output, show
+from faultlab_cli import completion
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import Context, Kubeconfig, Namespace, WorldOption, output_option
+from faultlab_cli.terminal.documents import Output, show
 
 
 def get(
@@ -15,12 +15,12 @@ def get(
         str,
         typer.Argument(
             help="Resources: raft, raft,pods, all, faultlab, ... or one object: raft/demo.",
-            autocompletion=completing.kinds,
+            autocompletion=completion.kinds,
         ),
     ],
     name: Annotated[
         list[str] | None,
-        typer.Argument(help="Only the objects with these names.", autocompletion=completing.objects),
+        typer.Argument(help="Only the objects with these names.", autocompletion=completion.objects),
     ] = None,
     namespace: Namespace = None,
     all_namespaces: Annotated[
@@ -38,11 +38,11 @@ def get(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Show objects."""
-    from faultlab_cli.where import existing
+    from faultlab_cli.cluster.contexts import existing
 
     kube = existing(world, kubeconfig, context)
-    from faultlab_cli import objects
-    from faultlab_cli.plain import Plain
+    from faultlab_cli.resources import objects
+    from faultlab_cli.terminal.plain import Plain
 
     place = None if all_namespaces else namespace or kube.namespace
     words = [kind, *(name or ())]
@@ -61,11 +61,11 @@ def apply(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Create or change objects from manifests."""
-    from faultlab_cli.where import existing
+    from faultlab_cli.cluster.contexts import existing
 
     kube = existing(world, kubeconfig, context)
-    from faultlab_cli import objects
-    from faultlab_cli.plain import Plain
+    from faultlab_cli.resources import objects
+    from faultlab_cli.terminal.plain import Plain
 
     told = Plain(stderr=output is not Output.table)
     made = objects.apply(kube, told, filename, namespace=namespace or kube.namespace)
@@ -78,11 +78,11 @@ def delete(
         str | None,
         typer.Argument(
             help="A resource: scenario, raft, pod, ... or one object: raft/demo.",
-            autocompletion=completing.kinds,
+            autocompletion=completion.kinds,
         ),
     ] = None,
     name: Annotated[
-        list[str] | None, typer.Argument(help="The objects' names.", autocompletion=completing.objects)
+        list[str] | None, typer.Argument(help="The objects' names.", autocompletion=completion.objects)
     ] = None,
     filename: Annotated[
         list[str] | None,
@@ -95,14 +95,14 @@ def delete(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Delete objects, by name or by their manifests."""
-    from faultlab_cli.where import existing
+    from faultlab_cli.cluster.contexts import existing
 
     if bool(kind) == bool(filename):
         raise CliError("specify what to delete: KIND NAME, KIND/NAME, or -f FILE")
 
     kube = existing(world, kubeconfig, context)
-    from faultlab_cli import objects
-    from faultlab_cli.plain import Plain
+    from faultlab_cli.resources import objects
+    from faultlab_cli.terminal.plain import Plain
 
     console, place = Plain(), namespace or kube.namespace
     if filename:
@@ -116,11 +116,11 @@ def describe(
         str,
         typer.Argument(
             help="A resource: scenario, raft, pod, ... or one object: raft/demo.",
-            autocompletion=completing.kinds,
+            autocompletion=completion.kinds,
         ),
     ],
     name: Annotated[
-        list[str] | None, typer.Argument(help="The objects' names.", autocompletion=completing.objects)
+        list[str] | None, typer.Argument(help="The objects' names.", autocompletion=completion.objects)
     ] = None,
     namespace: Namespace = None,
     output: Annotated[
@@ -131,18 +131,18 @@ def describe(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Show objects with their conditions and events."""
-    from faultlab_cli.where import existing
+    from faultlab_cli.cluster.contexts import existing
 
     kube = existing(world, kubeconfig, context)
-    from faultlab_cli import objects
-    from faultlab_cli.plain import Plain
+    from faultlab_cli.resources import objects
+    from faultlab_cli.terminal.plain import Plain
 
     words = [kind, *(name or ())]
     objects.describe(kube, Plain(), words, namespace=namespace or kube.namespace, output=output)
 
 
 def logs(
-    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completing.pods)],
+    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completion.pods)],
     namespace: Namespace = None,
     container: Annotated[
         str | None, typer.Option("--container", "-c", help="The container, if the pod has several.")
@@ -159,8 +159,8 @@ def logs(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Print a pod's log."""
-    from faultlab_cli import objects
-    from faultlab_cli.where import existing
+    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.resources import objects
 
     kube = existing(world, kubeconfig, context)
     objects.logs(

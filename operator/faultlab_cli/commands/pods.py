@@ -5,10 +5,10 @@ from typing import Annotated
 
 import typer
 
-from faultlab_cli import completing
+from faultlab_cli import completion
 from faultlab_cli.errors import CliError
-from faultlab_cli.escaping import escape_controls
 from faultlab_cli.options import Context, Kubeconfig, Namespace, WorldOption
+from faultlab_cli.terminal.escaping import escape_controls
 
 
 def connect(
@@ -25,12 +25,12 @@ def connect(
     kubeconfig: Kubeconfig = None,
 ) -> None:
     """Open a prompt on a store, as redis-cli does: SET greeting hello, GET greeting."""
-    from faultlab_cli.where import existing
+    from faultlab_cli.cluster.contexts import existing
 
     kube = existing(world, kubeconfig, context)
-    from faultlab_cli.console import PipedConsole
+    from faultlab_cli.cluster.remote import Forwarder, api_server
     from faultlab_cli.prompt import Store, converse
-    from faultlab_cli.remote import Forwarder, api_server
+    from faultlab_cli.terminal.console import PipedConsole
 
     with Forwarder(api_server(kube)) as forwarder:
         store = Store(kube, forwarder, namespace or kube.namespace, name.rpartition("/")[2], member)
@@ -39,7 +39,7 @@ def connect(
 
 
 def execute(
-    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completing.pods)],
+    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completion.pods)],
     command: Annotated[list[str], typer.Argument(help="The program and its arguments, after --.")],
     namespace: Namespace = None,
     container: Annotated[
@@ -52,8 +52,8 @@ def execute(
     """Run a program in a pod, in this terminal: faultlab exec demo-0 -- sh."""
     import asyncio
 
-    from faultlab_cli.remote import api_server
-    from faultlab_cli.where import existing
+    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.remote import api_server
     from faultlab_embedded.remote.client import PodName, RemoteError
     from faultlab_embedded.remote.console import interact
 
@@ -67,7 +67,7 @@ def execute(
 
 
 def port_forward(
-    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completing.pods)],
+    pod: Annotated[str, typer.Argument(help="The pod's name.", autocompletion=completion.pods)],
     port: Annotated[str, typer.Argument(help="The pod's port, or LOCAL:PORT.")],
     namespace: Namespace = None,
     world: WorldOption = None,
@@ -78,8 +78,8 @@ def port_forward(
     import contextlib
     import threading
 
-    from faultlab_cli.remote import Forwarder, api_server
-    from faultlab_cli.where import existing
+    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.remote import Forwarder, api_server
     from faultlab_embedded.remote.client import PodName
 
     local, _, remote = port.rpartition(":")

@@ -9,8 +9,7 @@ from typing import Annotated
 
 import typer
 
-from faultlab_cli import completing
-from faultlab_cli.documents import Output, show
+from faultlab_cli import completion
 from faultlab_cli.options import (
     DEFAULT_LAB_NAMESPACE,
     Context,
@@ -24,6 +23,7 @@ from faultlab_cli.options import (
     WorldOption,
     output_option,
 )
+from faultlab_cli.terminal.documents import Output, show
 
 OutputOfRun = Annotated[
     Output, output_option("the verdict, as in verdict.json; everything else goes to standard error")
@@ -35,7 +35,7 @@ def run(
         Path,
         typer.Argument(
             help="A file with one Scenario, or a name that `faultlab scenarios` lists.",
-            autocompletion=completing.scenarios,
+            autocompletion=completion.scenarios,
         ),
     ],
     namespace: Namespace = None,
@@ -77,35 +77,35 @@ def run(
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
     """Run a scenario, show it live, and exit with its verdict: 0 Pass, 1 Fail, 2 Inconclusive."""
-    from faultlab_cli import where
-    from faultlab_cli.ci import Papers
-    from faultlab_cli.console import PipedConsole
+    from faultlab_cli.cluster import contexts
     from faultlab_cli.library import SCENARIOS
-    from faultlab_cli.run import load_scenario, namespace_for, run_scenario
-    from faultlab_cli.varying import vary
+    from faultlab_cli.runs.ci import Papers
+    from faultlab_cli.runs.overrides import vary
+    from faultlab_cli.runs.run import load_scenario, namespace_for, run_scenario
+    from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole(stderr=output is not Output.table)
     document = vary(load_scenario(SCENARIOS.file(scenario)), settings or ())
     before = None
     if compare_with is not None:
-        from faultlab_cli.artifacts import default_folder
-        from faultlab_cli.comparing import earlier_run
+        from faultlab_cli.runs.artifacts import default_folder
+        from faultlab_cli.runs.comparison import earlier_run
 
         name = document["metadata"]["name"]
         before = earlier_run(compare_with, name, out)
         out = out or default_folder(name, datetime.now())
     papers = Papers(junit, summary, output)
     with papers.of(document["metadata"]["name"]):
-        if where.is_simulation(world, seed, kubeconfig, context):
+        if contexts.is_simulation(world, seed, kubeconfig, context):
             from faultlab_cli.simulated.run import simulate_scenario
 
             code = simulate_scenario(
                 document, namespace=namespace, out=out, seed=seed, console=console, papers=papers
             )
         else:
-            from faultlab_cli.operator_pod import OperatorPod
+            from faultlab_cli.cluster.operator_pod import OperatorPod
 
-            with where.held(where.cluster(world), kubeconfig, context, console) as kube:
+            with contexts.held(contexts.cluster(world), kubeconfig, context, console) as kube:
                 code = run_scenario(
                     kube,
                     document,
@@ -117,7 +117,7 @@ def run(
                     open_page=open_page,
                 )
     if before is not None and out is not None:
-        from faultlab_cli.comparing import compare as show
+        from faultlab_cli.runs.comparison import compare as show
 
         show(before, out, console)
     raise typer.Exit(code)
@@ -136,8 +136,8 @@ def compare(
     ] = Output.table,
 ) -> None:
     """Compare the settings and results of two runs, and draw both on one time axis."""
-    from faultlab_cli.comparing import compare as show
-    from faultlab_cli.console import PipedConsole
+    from faultlab_cli.runs.comparison import compare as show
+    from faultlab_cli.terminal.console import PipedConsole
 
     show(before, after, PipedConsole(), open_page=open_page, output=output)
 
@@ -147,7 +147,7 @@ def report(
         str | None,
         typer.Argument(
             help="The scenario's name. Omit it to list all runs.",
-            autocompletion=completing.scenarios,
+            autocompletion=completion.scenarios,
         ),
     ] = None,
     namespace: Namespace = None,
@@ -185,12 +185,12 @@ def report(
     """Fetch and open the report of a finished run, even after its Scenario was deleted."""
     from rich.text import Text
 
-    from faultlab_cli import reports
-    from faultlab_cli.ci import Papers
-    from faultlab_cli.console import PipedConsole
+    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.errors import CliError
-    from faultlab_cli.operator_pod import OperatorPod
-    from faultlab_cli.where import existing
+    from faultlab_cli.runs import reports
+    from faultlab_cli.runs.ci import Papers
+    from faultlab_cli.terminal.console import PipedConsole
 
     papers = Papers(junit, summary, output)
     if name is None and (junit or summary or compare_with):

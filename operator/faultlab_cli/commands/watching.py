@@ -4,8 +4,6 @@ from typing import Annotated
 
 import typer
 
-from faultlab_cli import documents
-from faultlab_cli.documents import Output
 from faultlab_cli.options import (
     DEFAULT_LAB_NAMESPACE,
     Context,
@@ -14,6 +12,8 @@ from faultlab_cli.options import (
     WorldOption,
     output_option,
 )
+from faultlab_cli.terminal import documents
+from faultlab_cli.terminal.documents import Output
 
 OnlyNamespace = Annotated[
     str | None, typer.Option("--namespace", "-n", help="Show only this namespace (default: all).")
@@ -35,9 +35,9 @@ def top(
 
     q or Ctrl-C ends it. Where standard output is no terminal one picture is printed, as with --once.
     """
-    from faultlab_cli.console import PipedConsole
-    from faultlab_cli.operator_pod import OperatorPod
-    from faultlab_cli.where import existing
+    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.operator_pod import OperatorPod
+    from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole()
     operator = OperatorPod(existing(world, kubeconfig, context), lab_namespace)
@@ -73,9 +73,9 @@ def events(
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
     """Print the events of members, faults and scenarios in order of time."""
-    from faultlab_cli.console import PipedConsole
-    from faultlab_cli.operator_pod import OperatorPod
-    from faultlab_cli.where import existing
+    from faultlab_cli.cluster.contexts import existing
+    from faultlab_cli.cluster.operator_pod import OperatorPod
+    from faultlab_cli.terminal.console import PipedConsole
 
     operator = OperatorPod(existing(world, kubeconfig, context), lab_namespace)
     operator.await_ready(lambda text: typer.echo(text, err=True))

@@ -12,7 +12,7 @@ from rich.table import Table
 from faultlab_cli.doctor.check import Check, Machine
 from faultlab_cli.doctor.linux import linux_checks
 from faultlab_cli.doctor.programs import program_checks
-from faultlab_cli.documents import Output, to_yaml
+from faultlab_cli.terminal.documents import Output, to_yaml
 
 _GIB: Final = 1 << 30
 _OLDEST_PYTHON: Final = (3, 11)

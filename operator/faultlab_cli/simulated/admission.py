@@ -1,8 +1,8 @@
 """What an API server says to an object before it takes it: a simulation has none, and asks all the same."""
 
+from faultlab_cli.cluster.fields import with_fields
+from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
-from faultlab_cli.fields import with_fields
-from faultlab_cli.kube import Document
 from faultlab_cli.lab import crds
 from faultlab_embedded.store.custom import custom_resource
 from faultlab_embedded.store.errors import ApiError, NotFound

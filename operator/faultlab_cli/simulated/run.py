@@ -12,16 +12,16 @@ from pydantic import ValidationError
 from rich.console import Console
 
 from faultlab.contract.run import RunEvent
-from faultlab_cli import ci
-from faultlab_cli.artifacts import EXIT_CODES, default_folder, verdict_in
+from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import Document
-from faultlab_cli.live import EventLog
 from faultlab_cli.outputs import check_folder
-from faultlab_cli.run import namespace_for
+from faultlab_cli.runs import ci
+from faultlab_cli.runs.artifacts import EXIT_CODES, default_folder, verdict_in
+from faultlab_cli.runs.live import EventLog
+from faultlab_cli.runs.run import namespace_for
+from faultlab_cli.runs.summary import print_verdict
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.world import SimulatedWorld, only_cluster
-from faultlab_cli.summary import print_verdict
 from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.recorder import Recorder

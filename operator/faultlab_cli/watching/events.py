@@ -14,11 +14,11 @@ from rich.console import Console
 from rich.text import Text
 
 from faultlab.contract.observatory import Lab, Mark
-from faultlab_cli.documents import Output, to_yaml
+from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.escaping import escape_json, single_line
-from faultlab_cli.live import ALARM_STYLE, EVENT_STYLES
-from faultlab_cli.operator_pod import OperatorPod
+from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
+from faultlab_cli.terminal.documents import Output, to_yaml
+from faultlab_cli.terminal.escaping import escape_json, single_line
 from faultlab_cli.watching.stream import KEPT_S, Connection, Feed, follow, until_now
 from faultlab_cli.watching.words import Teller
 

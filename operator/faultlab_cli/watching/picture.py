@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 from rich.text import Text
 
 from faultlab.contract.observatory import Fault, Load, Member, Run, Slice, System
-from faultlab_cli.escaping import single_line
+from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.watching.state import Condition, LabState
 
 SLOT_MS: Final = 1000

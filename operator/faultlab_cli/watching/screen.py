@@ -11,7 +11,7 @@ from rich.console import Console, Group
 from rich.live import Live
 from rich.text import Text
 
-from faultlab_cli.operator_pod import OperatorPod
+from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.watching.picture import LONGEST_LANE, SLOT_MS, draw
 from faultlab_cli.watching.state import LabState
 from faultlab_cli.watching.stream import Connection, Feed, follow, until_now

@@ -10,9 +10,9 @@ import httpx
 import msgspec
 
 from faultlab.contract.observatory import Change
+from faultlab_cli.cluster.kube import ApiError, Unreachable
+from faultlab_cli.cluster.operator_pod import OperatorAway, OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import ApiError, Unreachable
-from faultlab_cli.operator_pod import OperatorAway, OperatorPod
 
 PATH: Final = "/v1/lab/stream"
 KEPT_S: Final = 3600

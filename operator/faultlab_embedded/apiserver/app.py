@@ -6,16 +6,16 @@ from aiohttp import web
 
 from faultlab_embedded.apiserver.auth import authentication
 from faultlab_embedded.apiserver.backend import NodeBackend
-from faultlab_embedded.apiserver.connects import SUBRESOURCES, Connects
 from faultlab_embedded.apiserver.discovery import Discovery
 from faultlab_embedded.apiserver.formats import errors_as_status
 from faultlab_embedded.apiserver.objects import Objects
 from faultlab_embedded.apiserver.openapi import OpenApi
-from faultlab_embedded.apiserver.pods import Pods
-from faultlab_embedded.apiserver.proxy import Proxy
 from faultlab_embedded.apiserver.reviews import reviews
-from faultlab_embedded.apiserver.scale import Scales
 from faultlab_embedded.apiserver.settings import Settings
+from faultlab_embedded.apiserver.subresources.connects import SUBRESOURCES, Connects
+from faultlab_embedded.apiserver.subresources.pods import Pods
+from faultlab_embedded.apiserver.subresources.proxy import Proxy
+from faultlab_embedded.apiserver.subresources.scale import Scales
 from faultlab_embedded.apiserver.target import parse_target
 from faultlab_embedded.store.errors import NotFound, NotServed
 from faultlab_embedded.store.registry import Registry

@@ -8,6 +8,7 @@ from typing import Any
 
 from aiohttp import web
 
+from faultlab_embedded.apiserver.duplicate_fields import fields_given_twice
 from faultlab_embedded.apiserver.formats import (
     Accepted,
     Object,
@@ -23,8 +24,7 @@ from faultlab_embedded.apiserver.pod_access import ACCESS_COLUMN, ACCESS_WARNING
 from faultlab_embedded.apiserver.settings import Settings
 from faultlab_embedded.apiserver.shapes import Shape, shape_of
 from faultlab_embedded.apiserver.target import Target, flag, integer, write_of
-from faultlab_embedded.apiserver.twice import fields_given_twice
-from faultlab_embedded.apiserver.watching import WatchStream
+from faultlab_embedded.apiserver.watch import WatchStream
 from faultlab_embedded.store.deletion import JOBS, ORPHANS_WARNING
 from faultlab_embedded.store.errors import (
     ApiError,
@@ -37,8 +37,8 @@ from faultlab_embedded.store.errors import (
 )
 from faultlab_embedded.store.log import Record
 from faultlab_embedded.store.objects import OTHER_NAMESPACE, check_type, copy, decode, metadata
+from faultlab_embedded.store.patches.typed import check_applied
 from faultlab_embedded.store.registry import DeleteOptions, Registry, Write
-from faultlab_embedded.store.typed import check_applied
 from faultlab_embedded.store.views import show_as, store_as
 
 MAX_WATCHES = 2_000

@@ -14,8 +14,8 @@ from faultlab_embedded.apiserver.formats import NO_OBJECT, Object, json_error, l
 from faultlab_embedded.schema.builtin import schema_of
 from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.errors import BadRequest, PatchFailed, UnsupportedMediaType
-from faultlab_embedded.store.merge import merge
-from faultlab_embedded.store.strategic import strategic_merge
+from faultlab_embedded.store.patches.merge import merge
+from faultlab_embedded.store.patches.strategic import strategic_merge
 
 JSON_PATCH = "application/json-patch+json"
 MERGE_PATCH = "application/merge-patch+json"

@@ -7,7 +7,7 @@ from typing import Any
 
 from faultlab_embedded.controllers import adoption, pods, revisions
 from faultlab_embedded.controllers.runtime import Key, Source, own_key
-from faultlab_embedded.node.places import NODE_NAME
+from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.node.recorder import Recorder
 from faultlab_embedded.store.registry import Registry
 

@@ -23,7 +23,7 @@ from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
 
 from faultlab_embedded.network.pool import AddressPool, PoolExhausted
-from faultlab_embedded.node import syscalls as sc
+from faultlab_embedded.node.runtime import syscalls as sc
 
 BRIDGE = "faultlab0"
 _FIRST_POD = 256  # 198.18.1.0 and up, fd10:88::100 and up

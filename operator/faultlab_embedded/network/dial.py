@@ -8,7 +8,7 @@ import os
 import socket
 
 from faultlab_embedded.network.bridge import in_own_thread
-from faultlab_embedded.node import syscalls as sc
+from faultlab_embedded.node.runtime import syscalls as sc
 
 CONNECT_TIMEOUT_S = 5.0
 _LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}

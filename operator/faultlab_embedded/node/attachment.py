@@ -6,8 +6,8 @@ import asyncio
 from collections import deque
 from collections.abc import AsyncIterator
 
-from faultlab_embedded.node.launch import Process
 from faultlab_embedded.node.logs import ContainerLog
+from faultlab_embedded.node.runtime.launch import Process
 from faultlab_embedded.remote.channels import Channel
 
 MAX_BEHIND_BYTES = 4 * 1024 * 1024

@@ -10,14 +10,15 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Protocol
 
-from faultlab_embedded.node import commands, logs, priority, probes, state_file
+from faultlab_embedded.node import logs, priority, probes
 from faultlab_embedded.node.attachment import Attachment, Audience
 from faultlab_embedded.node.backoff import BackOff
 from faultlab_embedded.node.context import NodeContext
 from faultlab_embedded.node.environment import ConfigError, container_environment, expand
 from faultlab_embedded.node.images import Image, UnknownImage
-from faultlab_embedded.node.launch import Extra, Launch, Process, StartFailed
-from faultlab_embedded.node.rootfs import Bind
+from faultlab_embedded.node.runtime import commands, state_file
+from faultlab_embedded.node.runtime.launch import Extra, Launch, Process, StartFailed
+from faultlab_embedded.node.runtime.rootfs import Bind
 from faultlab_embedded.node.status import ContainerState, now, waiting
 
 Object = Mapping[str, Any]

@@ -8,13 +8,13 @@ from pathlib import Path
 import aiohttp
 
 from faultlab_embedded.network.bridge import Bridge
-from faultlab_embedded.node.claims import Claims
 from faultlab_embedded.node.hosts import HostsKeeper
 from faultlab_embedded.node.images import ImageTable
-from faultlab_embedded.node.launch import Launcher
-from faultlab_embedded.node.places import RUN_DIRECTORY
+from faultlab_embedded.node.paths import RUN_DIRECTORY
 from faultlab_embedded.node.recorder import Recorder
-from faultlab_embedded.node.volumes import Access
+from faultlab_embedded.node.runtime.launch import Launcher
+from faultlab_embedded.node.storage.claims import Claims
+from faultlab_embedded.node.storage.volumes import Access
 from faultlab_embedded.store.registry import Registry
 
 

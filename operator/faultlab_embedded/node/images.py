@@ -13,7 +13,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
-from faultlab_embedded.node.rootfs import OWN_DIRECTORIES
+from faultlab_embedded.node.runtime.rootfs import OWN_DIRECTORIES
 
 STANDARD_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _ETCD_IMAGES = ("quay.io/coreos/etcd:*", "gcr.io/etcd-development/etcd:*")

@@ -10,10 +10,10 @@ from datetime import datetime
 from typing import Any
 
 from faultlab_embedded.node import logs
+from faultlab_embedded.node.container_access import ContainerDoor
 from faultlab_embedded.node.context import NodeContext
-from faultlab_embedded.node.doors import ContainerDoor
 from faultlab_embedded.node.node_object import NodeObject
-from faultlab_embedded.node.places import NODE_NAME
+from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.node.pod import PodWorker
 from faultlab_embedded.node.static import StaticPods
 from faultlab_embedded.store.errors import ApiError, BadRequest, Expired, ServiceUnavailable

@@ -10,7 +10,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any
 
-from faultlab_embedded.node.places import NODE_NAME
+from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.node.status import now
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry

@@ -15,10 +15,10 @@ from faultlab_embedded.network.dial import dial
 from faultlab_embedded.node.container import ContainerRunner
 from faultlab_embedded.node.context import NodeContext
 from faultlab_embedded.node.environment import ConfigError
-from faultlab_embedded.node.rootfs import Bind
+from faultlab_embedded.node.runtime.rootfs import Bind
 from faultlab_embedded.node.status import ContainerState, now, pod_status
+from faultlab_embedded.node.storage.volumes import PodVolumes
 from faultlab_embedded.node.unsupported import unsupported
-from faultlab_embedded.node.volumes import PodVolumes
 from faultlab_embedded.store.errors import ApiError
 
 Object = Mapping[str, Any]

@@ -9,7 +9,7 @@ import logging
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from faultlab_embedded.node.places import NODE_NAME
+from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.registry import Registry
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 import msgspec
 
-from faultlab_embedded.store import apply, deletion
+from faultlab_embedded.store import deletion
 from faultlab_embedded.store.catalog import Catalog, Resource
 from faultlab_embedded.store.custom import CRDS, custom_resource
 from faultlab_embedded.store.database import Database
@@ -29,7 +29,6 @@ from faultlab_embedded.store.errors import (
     Undecodable,
 )
 from faultlab_embedded.store.log import EventType, Log, Record
-from faultlab_embedded.store.merge import merge
 from faultlab_embedded.store.objects import (
     OTHER_NAMESPACE,
     check,
@@ -42,6 +41,8 @@ from faultlab_embedded.store.objects import (
     only,
     stamp,
 )
+from faultlab_embedded.store.patches import apply
+from faultlab_embedded.store.patches.merge import merge
 from faultlab_embedded.store.strategy import Object
 from faultlab_embedded.store.watch import Selection, Watcher
 

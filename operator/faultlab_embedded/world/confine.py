@@ -9,8 +9,8 @@ import select
 from contextlib import suppress
 from pathlib import Path
 
-from faultlab_embedded.node import syscalls as sc
-from faultlab_embedded.node.places import NODE_NAME, RUN_DIRECTORY
+from faultlab_embedded.node.paths import NODE_NAME, RUN_DIRECTORY
+from faultlab_embedded.node.runtime import syscalls as sc
 
 _MAX_FILES = 65_536
 

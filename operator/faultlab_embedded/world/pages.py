@@ -20,7 +20,7 @@ from aiohttp import web
 
 from faultlab_embedded.apiserver.backend import NodeBackend
 from faultlab_embedded.apiserver.formats import errors_as_status
-from faultlab_embedded.apiserver.proxy import Proxy, parse_address
+from faultlab_embedded.apiserver.subresources.proxy import Proxy, parse_address
 from faultlab_embedded.apiserver.target import parse_target
 from faultlab_embedded.store.errors import Forbidden, NotFound, ServiceUnavailable
 from faultlab_embedded.store.registry import Registry

@@ -23,16 +23,16 @@ from faultlab_embedded.apiserver.app import SHUTDOWN_TIMEOUT_S, build_app
 from faultlab_embedded.apiserver.settings import Settings
 from faultlab_embedded.controllers.manager import ControllerManager
 from faultlab_embedded.network.bridge import Bridge, in_own_thread
-from faultlab_embedded.node.claims import Claims
 from faultlab_embedded.node.context import NodeContext
 from faultlab_embedded.node.hosts import HostsKeeper
 from faultlab_embedded.node.images import ImageTable
 from faultlab_embedded.node.kubelet import Kubelet
-from faultlab_embedded.node.launch import Launcher
-from faultlab_embedded.node.places import NODE_NAME
-from faultlab_embedded.node.reaper import Reaper
+from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.node.recorder import Recorder
-from faultlab_embedded.node.volumes import Access
+from faultlab_embedded.node.runtime.launch import Launcher
+from faultlab_embedded.node.runtime.reaper import Reaper
+from faultlab_embedded.node.storage.claims import Claims
+from faultlab_embedded.node.storage.volumes import Access
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry
 from faultlab_embedded.world import confine, credentials

@@ -21,7 +21,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-from faultlab_embedded.node import syscalls as sc
+from faultlab_embedded.node.runtime import syscalls as sc
 from faultlab_embedded.world.errors import WorldError
 from faultlab_embedded.world.home import Home
 

@@ -2,7 +2,7 @@
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from faultlab_chaos.agent.numbers import TYPES, Numbers
+from faultlab_chaos.agent.metrics import TYPES, Numbers
 from faultlab_chaos.contract.wire import (
     InjectionsStatus,
     InjectionState,

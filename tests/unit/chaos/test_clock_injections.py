@@ -20,12 +20,12 @@ import pytest
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import ClockInjection, InjectionState, PodRef, ProcessInjection
 from faultlab_chaos.errors import ContainerNotFound, KernelRefused
-from faultlab_chaos.injectors.clock import looking, placement, shifting
-from faultlab_chaos.injectors.clock.detour import PATCH_BYTES, Detour, Settings, decode
+from faultlab_chaos.injectors.clock import placement, probe, shifting
+from faultlab_chaos.injectors.clock.capability_checks import TRIALS
 from faultlab_chaos.injectors.clock.injector import ClockInjector
-from faultlab_chaos.injectors.clock.looking import Clocks, Seen
 from faultlab_chaos.injectors.clock.note import Note
-from faultlab_chaos.injectors.clock.trials import TRIALS
+from faultlab_chaos.injectors.clock.probe import Clocks, Seen
+from faultlab_chaos.injectors.clock.trampoline import PATCH_BYTES, Detour, Settings, decode
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import NAME, PATIENCE_S
 from faultlab_chaos.tracing import memory
@@ -340,8 +340,8 @@ def test_a_shift_is_seen_while_a_time_service_corrects_the_true_clock(
     program: Program, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     script = tmp_path / "glass.py"
-    script.write_text(CORRECTED % str(looking.GLASS))
-    monkeypatch.setattr(looking, "GLASS", script)
+    script.write_text(CORRECTED % str(probe.GLASS))
+    monkeypatch.setattr(probe, "GLASS", script)
     with injector(program.process.pid) as agent:
         agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])
         assert [one(agent.standing()).message for _ in range(3)] == [""] * 3
@@ -381,7 +381,7 @@ def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
             hold.write(vdso.process, {vdso.address + at: code for at, code in originals.items()})
         assert one(agent.standing()).message == "its wall clock is not shifted"
         sped_up = Clocks(wall=Seen(0, 5000), monotonic=Seen(0, 0))
-        monkeypatch.setattr(looking.Glass, "look", lambda _, processes: dict.fromkeys(processes, sped_up))
+        monkeypatch.setattr(probe.Glass, "look", lambda _, processes: dict.fromkeys(processes, sped_up))
         assert one(agent.standing()).message == "its wall clock is not shifted"
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from faultlab_chaos.agent.successor import ApiServer, Successor, find_successor
+from faultlab_chaos.agent.handover import ApiServer, Successor, find_successor
 
 DAEMON_SET = "/apis/apps/v1/namespaces/lab/daemonsets/faultlab-agent"
 NAMESPACE = "/api/v1/namespaces/lab"

@@ -5,7 +5,7 @@ from typing import Any
 
 import httpx
 
-from faultlab_cli.kube import Kube
+from faultlab_cli.cluster.kube import Kube
 
 Answer = httpx.Response | dict[str, Any] | Exception | Callable[[httpx.Request], Any]
 SYSTEM_PODS = "/api/v1/namespaces/faultlab-system/pods"

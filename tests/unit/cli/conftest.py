@@ -3,7 +3,7 @@
 import pytest
 from cli_cluster import Cluster
 
-from faultlab_cli import operator_pod
+from faultlab_cli.cluster import operator_pod
 
 
 @pytest.fixture

@@ -8,9 +8,9 @@ import msgspec
 import pytest
 
 from faultlab.contract.run import CheckRecord, FaultRecord, OperationCounts, VerdictDocument
-from faultlab_cli import job_summary, junit
-from faultlab_cli.ci import JOB_SUMMARY, Papers
 from faultlab_cli.errors import CliError
+from faultlab_cli.runs import job_summary, junit
+from faultlab_cli.runs.ci import JOB_SUMMARY, Papers
 from faultlab_operator.judge.story.summary import gist
 
 HELD = CheckRecord("leaderChanged", "pass", 2, 1500.0, "demo-1 took over")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from faultlab_cli.pipes import EXIT_CLOSED
+from faultlab_cli.terminal.broken_pipe import EXIT_CLOSED
 
 
 @pytest.mark.parametrize("arguments", [["version"], ["check", "{history}", "-m", "register"]])

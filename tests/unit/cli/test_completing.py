@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from faultlab_cli import completing, lab
+from faultlab_cli import completion, lab
 from faultlab_cli.library import FAULTS, SCENARIOS
 
 HEAVY = {"faultlab_operator", "httpx", "pydantic", "rich", "yaml"}
@@ -56,11 +56,11 @@ def test_tab_offers_what_may_stand_there(words: str, offered: list[str], tmp_pat
 
 
 def test_the_library_is_offered_by_name() -> None:
-    assert completing.scenarios("") == SCENARIOS.names()
-    assert completing.faults("") == FAULTS.names()
+    assert completion.scenarios("") == SCENARIOS.names()
+    assert completion.faults("") == FAULTS.names()
 
 
 def test_every_name_of_every_kind_of_the_labs_is_offered() -> None:
     names = [crd["spec"]["names"] for crd in lab.crds()]
     wanted = {each for kind in names for each in (kind["plural"], *kind.get("shortNames", ()))}
-    assert wanted <= set(completing.kinds(""))
+    assert wanted <= set(completion.kinds(""))

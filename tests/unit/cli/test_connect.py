@@ -11,10 +11,10 @@ import pytest
 from aiohttp import WSMsgType, web
 from rich.console import Console
 
+from faultlab_cli.cluster.kube import Kube
+from faultlab_cli.cluster.remote import Forwarder
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import Kube
 from faultlab_cli.prompt import Store, converse, shown
-from faultlab_cli.remote import Forwarder
 from faultlab_embedded.remote.client import ApiServer
 
 PODS = "/api/v1/namespaces/shop/pods"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from faultlab_cli.fields import with_fields
+from faultlab_cli.cluster.fields import with_fields
 
 
 @pytest.mark.parametrize(

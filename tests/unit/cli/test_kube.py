@@ -7,10 +7,10 @@ from typing import Any
 import httpx
 import pytest
 
-from faultlab_cli import objects
+from faultlab_cli.cluster.kube import ApiError, Kube, pod_proxy
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import ApiError, Kube, pod_proxy
-from faultlab_cli.plain import Plain
+from faultlab_cli.resources import objects
+from faultlab_cli.terminal.plain import Plain
 
 DISCOVERY: dict[str, Any] = {
     "/api/v1": {"resources": [{"name": "pods", "singularName": "pod", "kind": "Pod", "namespaced": True}]},

@@ -17,9 +17,9 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
+from faultlab_cli.cluster.kube import Kube, connect
+from faultlab_cli.cluster.remote import api_server
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import Kube, connect
-from faultlab_cli.remote import api_server
 from faultlab_embedded.remote.client import RemoteError
 from faultlab_operator.core import Cache
 from faultlab_operator.kube.client import KubeClient

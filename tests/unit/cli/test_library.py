@@ -11,7 +11,7 @@ from faultlab_cli import library
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import FAULTS, SCENARIOS, Shelf
 from faultlab_cli.main import app
-from faultlab_cli.run import load_scenario
+from faultlab_cli.runs.run import load_scenario
 
 NAME = "raft-leader-partition"
 

@@ -12,13 +12,14 @@ from rich.panel import Panel
 from rich.table import Table
 from rich.text import Text
 
-from faultlab_cli import job_summary, junit, main
-from faultlab_cli.console import PipedConsole
-from faultlab_cli.documents import Output, show
+from faultlab_cli import main
 from faultlab_cli.errors import CliError
-from faultlab_cli.live import LiveScreen
-from faultlab_cli.plain import Plain
-from faultlab_cli.tables import cell
+from faultlab_cli.resources.tables import cell
+from faultlab_cli.runs import job_summary, junit
+from faultlab_cli.runs.live import LiveScreen
+from faultlab_cli.terminal.console import PipedConsole
+from faultlab_cli.terminal.documents import Output, show
+from faultlab_cli.terminal.plain import Plain
 
 TYPED = "Disk [/data] [red] :key: \x1b[2J\x9b\u202e größer"
 SHOWN = r"Disk [/data] [red] :key: \x1b[2J\x9b\u202e größer"

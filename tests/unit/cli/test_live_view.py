@@ -17,8 +17,8 @@ from faultlab.contract.run import (
     RunEvent,
     VerdictDocument,
 )
-from faultlab_cli.live import EventLog, LiveScreen
-from faultlab_cli.summary import print_verdict
+from faultlab_cli.runs.live import EventLog, LiveScreen
+from faultlab_cli.runs.summary import print_verdict
 
 NOW = "2026-01-01T10:00:00.000000Z"
 

@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 from cli_cluster import Cluster
 
+from faultlab_cli.cluster.kube import Resource
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import Resource
 from faultlab_cli.manifest_files import read_manifests
-from faultlab_cli.varying import vary
+from faultlab_cli.runs.overrides import vary
 from faultlab_kube.parsing import MAX_BYTES, MAX_DEPTH, MAX_VALUES, parse, parse_value
 
 

@@ -11,9 +11,9 @@ import httpx
 import pytest
 from rich.console import Console
 
-from faultlab_cli import objects
+from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import ApiError, Kube
+from faultlab_cli.resources import objects
 
 RESOURCES = {
     "resources": [

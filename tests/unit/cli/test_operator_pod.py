@@ -8,10 +8,10 @@ import httpx
 import pytest
 from cli_cluster import Cluster, operator, proxied, refusal
 
-from faultlab_cli import operator_pod
+from faultlab_cli.cluster import operator_pod
+from faultlab_cli.cluster.kube import ApiError, Unreachable
+from faultlab_cli.cluster.operator_pod import OperatorAway, OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import ApiError, Unreachable
-from faultlab_cli.operator_pod import OperatorAway, OperatorPod
 
 FILE = proxied("v1/runs/u/artifacts/history.ndjson")
 CONTENT = bytes(range(256)) * 40

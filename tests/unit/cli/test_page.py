@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from faultlab.contract.observatory import page_token
-from faultlab_cli.operator_pod import OperatorPod
-from faultlab_cli.page import page_of
+from faultlab_cli.cluster.operator_pod import OperatorPod
+from faultlab_cli.cluster.page import page_of
 from faultlab_operator.kube.shared_key import new_secret, text_in
 
 from .cli_cluster import Cluster, operator, proxied, refusal

@@ -6,10 +6,10 @@ import httpx
 import pytest
 from cli_cluster import Cluster, operator, refusal
 
+from faultlab_cli.cluster.operator_pod import OperatorPod
+from faultlab_cli.cluster.preflight import prepare
 from faultlab_cli.errors import CliError
-from faultlab_cli.operator_pod import OperatorPod
-from faultlab_cli.preflight import prepare
-from faultlab_cli.run import namespace_for
+from faultlab_cli.runs.run import namespace_for
 
 NAMESPACE = "/api/v1/namespaces/lab"
 CHAOS = {"faultlab.dev/chaos": "enabled"}

@@ -9,10 +9,10 @@ import pytest
 from cli_cluster import Cluster, operator, proxied
 from rich.console import Console
 
-from faultlab_cli import comparing, reports
-from faultlab_cli.browsing import browser_at_hand
+from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.operator_pod import OperatorPod
+from faultlab_cli.runs import comparison, reports
+from faultlab_cli.terminal.browser import browser_at_hand
 
 VERDICT = {
     "verdict": "Fail",
@@ -103,7 +103,7 @@ def test_a_run_is_shown_beside_another_that_the_lab_keeps(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     pairs = []
-    monkeypatch.setattr(comparing, "compare", lambda before, after, *_, **__: pairs.append((before, after)))
+    monkeypatch.setattr(comparison, "compare", lambda before, after, *_, **__: pairs.append((before, after)))
     for wanted in ("last", "aaaa1"):
         fetch(lab, tmp_path / "out", "aaaa2", compare_with=wanted)
     fetch(lab, tmp_path / "out", "aaaa2", compare_with=str(tmp_path / "out"))

@@ -11,11 +11,11 @@ import pytest
 from cli_cluster import Cluster, operator, proxied, refusal
 from rich.console import Console
 
-from faultlab_cli import run as module
-from faultlab_cli.browsing import open_beside
+from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import Kube
-from faultlab_cli.run import run_scenario
+from faultlab_cli.runs import run as module
+from faultlab_cli.runs.run import run_scenario
+from faultlab_cli.terminal.browser import open_beside
 
 SCENARIO: dict[str, Any] = {
     "kind": "Scenario",

@@ -11,7 +11,7 @@ import pytest
 from rich.console import Console
 
 from faultlab_cli.main import main
-from faultlab_cli.run import load_scenario
+from faultlab_cli.runs.run import load_scenario
 from faultlab_cli.simulated.run import simulate_scenario
 from faultlab_cli.simulated.world import SimulatedWorld
 

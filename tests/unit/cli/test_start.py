@@ -51,7 +51,7 @@ def test_what_a_small_command_does_not_use_is_not_imported(
 
 
 def test_what_looks_at_objects_imports_http_and_yaml_and_no_more() -> None:
-    program = "import sys, faultlab_cli.objects; print(*sys.modules)"
+    program = "import sys, faultlab_cli.resources.objects; print(*sys.modules)"
     ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert HEAVY & set(ended.stdout.split()) == {"httpx", "yaml"}
 

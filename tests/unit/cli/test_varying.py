@@ -10,11 +10,11 @@ import pytest
 from rich.console import Console
 from test_run import VERDICT
 
-from faultlab_cli.comparing import compare, earlier_run
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
-from faultlab_cli.run import load_scenario
-from faultlab_cli.varying import vary
+from faultlab_cli.runs.comparison import compare, earlier_run
+from faultlab_cli.runs.overrides import vary
+from faultlab_cli.runs.run import load_scenario
 
 
 def scenario() -> dict[str, Any]:

@@ -29,8 +29,8 @@ from faultlab.contract.observatory import (
     System,
     Tick,
 )
+from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
-from faultlab_cli.operator_pod import OperatorPod
 from faultlab_cli.watching import stream
 from faultlab_cli.watching.events import InOrder, printer, seconds_back
 from faultlab_cli.watching.picture import draw

@@ -15,12 +15,13 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from faultlab_cli import lab, where
+from faultlab_cli import lab
+from faultlab_cli.cluster import contexts as where
+from faultlab_cli.cluster.kube import Kube, connect
+from faultlab_cli.cluster.refusals import refused
+from faultlab_cli.cluster.transport import http_client
 from faultlab_cli.errors import CliError
-from faultlab_cli.kube import Kube, connect
 from faultlab_cli.options import World
-from faultlab_cli.refusals import refused
-from faultlab_cli.transport import http_client
 from faultlab_embedded.apiserver.credentials import make_certificates
 from faultlab_kube.credentials import authorization, encryption
 from faultlab_kube.kubeconfig import Configured

@@ -9,8 +9,8 @@ import pytest
 
 from faultlab_embedded.schema import quantity
 from faultlab_embedded.store.errors import BadRequest, Invalid
-from faultlab_embedded.store.merge import merge
 from faultlab_embedded.store.open import open_registry
+from faultlab_embedded.store.patches.merge import merge
 from faultlab_embedded.store.registry import Registry, Write
 
 CONTAINER = {"name": "c", "image": "example/i:1"}

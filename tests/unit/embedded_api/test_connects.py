@@ -13,7 +13,7 @@ from typing import Any
 import aiohttp
 import pytest
 
-from faultlab_embedded.apiserver import connects
+from faultlab_embedded.apiserver.subresources import connects
 from faultlab_embedded.remote import sessions
 from faultlab_embedded.remote.channels import Channel
 from faultlab_embedded.remote.client import ApiServer, PodName, RemoteError, execute, listen

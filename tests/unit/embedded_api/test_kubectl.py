@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_cli import objects
-from faultlab_cli.kube import connect
-from faultlab_cli.plain import Plain
+from faultlab_cli.cluster.kube import connect
+from faultlab_cli.resources import objects
+from faultlab_cli.terminal.plain import Plain
 
 KUBECTL = shutil.which("kubectl")
 pytestmark = pytest.mark.skipif(KUBECTL is None, reason="kubectl is not on the PATH")

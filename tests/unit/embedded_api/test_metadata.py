@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_embedded.apiserver.twice import fields_given_twice
+from faultlab_embedded.apiserver.duplicate_fields import fields_given_twice
 from faultlab_embedded.store.deletion import DeleteOptions
 from faultlab_embedded.store.errors import AlreadyExists, BadRequest, Forbidden, Invalid
 from faultlab_embedded.store.open import open_registry

@@ -8,7 +8,7 @@ import pytest
 
 from faultlab_embedded.schema.builtin import schema_of
 from faultlab_embedded.store.errors import Unclassified
-from faultlab_embedded.store.strategic import strategic_merge
+from faultlab_embedded.store.patches.strategic import strategic_merge
 
 CONFIG = "/api/v1/namespaces/default/configmaps/c"
 POD_SPEC = schema_of("", "v1", "Pod")

@@ -6,7 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
-from faultlab_embedded.node.claims import Claims
+from faultlab_embedded.node.storage.claims import Claims
 from faultlab_embedded.store.open import open_registry
 
 

@@ -18,9 +18,9 @@ from faultlab_embedded.node import logs
 from faultlab_embedded.node.backoff import BackOff
 from faultlab_embedded.node.environment import ConfigError, container_environment, expand, quantity_milli
 from faultlab_embedded.node.images import Image, ImageTable, UnknownImage, normalize
-from faultlab_embedded.node.payload import write_payload
 from faultlab_embedded.node.probes import Streak, Timing
 from faultlab_embedded.node.status import ContainerState, phase, pod_status, waiting
+from faultlab_embedded.node.storage.payload import write_payload
 from faultlab_embedded.node.unsupported import unsupported
 from faultlab_embedded.world.pages import is_loopback
 

@@ -6,7 +6,7 @@ import stat
 
 import pytest
 
-from faultlab_embedded.node.rootfs import Bind, RootError, plan
+from faultlab_embedded.node.runtime.rootfs import Bind, RootError, plan
 
 DIRECTORIES = {"/", "/etc", "/etc/ssl", "/usr", "/usr/lib", "/var", "/var/lib", "/tmp", "/srv", "/srv/venv"}
 FILES = {"/etc/hosts"}

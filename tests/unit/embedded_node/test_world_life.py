@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_embedded.node.places import NODE_NAME
+from faultlab_embedded.node.paths import NODE_NAME
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.world import (
     Image,

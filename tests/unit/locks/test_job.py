@@ -14,8 +14,8 @@ import psutil
 import pytest
 
 from faultlab.locks.servers import Servers
-from faultlab_cli import supervisor
-from faultlab_cli.supervisor import Abort, Outcome, Renewed, Signalled, supervise
+from faultlab_cli.lock import supervisor
+from faultlab_cli.lock.supervisor import Abort, Outcome, Renewed, Signalled, supervise
 
 from .servers import free_port, redis
 

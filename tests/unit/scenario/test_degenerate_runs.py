@@ -10,7 +10,7 @@ from rich.console import Console
 
 from faultlab.contract.run import CutEdge
 from faultlab.history.events import Event
-from faultlab_cli.summary import print_verdict
+from faultlab_cli.runs.summary import print_verdict
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.report.comparison import Judged, render_comparison

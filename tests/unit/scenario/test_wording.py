@@ -12,7 +12,7 @@ from rich.console import Console
 
 from faultlab.contract.member import MemberEvent
 from faultlab.contract.wording import worded
-from faultlab_cli.live import EventLog
+from faultlab_cli.runs.live import EventLog
 from faultlab_operator.runs.record import read_run_events
 from faultlab_operator.runs.recorder import Recorder
 

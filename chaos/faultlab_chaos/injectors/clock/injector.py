@@ -17,9 +17,9 @@ from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.contract.wire import ClockInjection, InjectionState, PodRef
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, KernelRefused, RequestRefused
 from faultlab_chaos.injectors.clock import shifting
-from faultlab_chaos.injectors.clock.looking import Clocks, Glass
+from faultlab_chaos.injectors.clock.capability_checks import TRIALS
 from faultlab_chaos.injectors.clock.note import Note, digest
-from faultlab_chaos.injectors.clock.trials import TRIALS
+from faultlab_chaos.injectors.clock.probe import Clocks, Glass
 from faultlab_chaos.injectors.contract import Trial
 from faultlab_chaos.tracing.holds import Holder
 from faultlab_chaos.tracing.worker import started_ticks

@@ -13,8 +13,8 @@ from mmap import PAGESIZE
 from typing import Final, NamedTuple
 
 from faultlab_chaos.errors import KernelRefused
-from faultlab_chaos.injectors.clock.detour import PATCH_BYTES, SETTINGS_BYTES, Detour, Settings, decode
 from faultlab_chaos.injectors.clock.note import Note
+from faultlab_chaos.injectors.clock.trampoline import PATCH_BYTES, SETTINGS_BYTES, Detour, Settings, decode
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.holds import Hold
 from faultlab_chaos.tracing.memory import Region

@@ -11,7 +11,9 @@ from typing import Final
 
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.errors import KernelRefused
-from faultlab_chaos.injectors.clock.detour import (
+from faultlab_chaos.injectors.clock.note import Note
+from faultlab_chaos.injectors.clock.placement import Patch, allocate, detour, installed
+from faultlab_chaos.injectors.clock.trampoline import (
     CLOCKS,
     MONOTONIC,
     PATCH_BYTES,
@@ -20,8 +22,6 @@ from faultlab_chaos.injectors.clock.detour import (
     clock_update,
     deadline_update,
 )
-from faultlab_chaos.injectors.clock.note import Note
-from faultlab_chaos.injectors.clock.placement import Patch, allocate, detour, installed
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.holds import Hold, Holder, state_of
 from faultlab_chaos.tracing.vdso import Vdso, vdso_of

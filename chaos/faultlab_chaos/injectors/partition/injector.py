@@ -19,6 +19,7 @@ from faultlab_chaos.agent.namespaces import NetworkNamespace, host_namespaces
 from faultlab_chaos.contract.wire import InjectionState, PartitionInjection, PodRef
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, NamespaceRefused
 from faultlab_chaos.injectors.nftables import Family
+from faultlab_chaos.injectors.partition.capability_checks import TRIALS
 from faultlab_chaos.injectors.partition.limits import (
     MAX_TABLES_PER_POD,
     all_sources,
@@ -26,7 +27,6 @@ from faultlab_chaos.injectors.partition.limits import (
     check_sources,
 )
 from faultlab_chaos.injectors.partition.tables import Cut, Label, Partitions, of_owner, pod_of, table_name
-from faultlab_chaos.injectors.partition.trials import TRIALS
 from faultlab_chaos.injectors.partition.workers import PodWorkers
 
 T = TypeVar("T")

@@ -20,7 +20,7 @@ from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.contract.wire import InjectionState, PodRef, ProcessInjection
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, RequestRefused
 from faultlab_chaos.injectors.contract import Trial
-from faultlab_chaos.injectors.process.trials import TRIALS
+from faultlab_chaos.injectors.process.capability_checks import TRIALS
 from faultlab_chaos.injectors.subject import POD as TRIAL_POD
 from faultlab_chaos.tracing.holds import Hold, Holder, state_of
 

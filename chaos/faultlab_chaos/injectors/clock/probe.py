@@ -1,0 +1,106 @@
+"""The agent's end of the process that looks at clocks through the code of others (`vdso_reader.py`)."""
+
+import json
+import select
+import subprocess
+import sys
+import time
+from collections.abc import Collection
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from faultlab_chaos.errors import KernelRefused
+from faultlab_chaos.injectors.clock.placement import installed
+from faultlab_chaos.injectors.clock.trampoline import CLOCK_GETTIME, ORIGINAL
+from faultlab_chaos.tracing.vdso import vdso_of
+
+GLASS: Final = Path(__file__).with_name("vdso_reader.py")
+PATIENCE_S: Final = 0.6
+"""It takes 20 ms and one more for each process, and 50 to start."""
+
+
+class Seen(NamedTuple):
+    """A clock as a process sees it."""
+
+    shift_ns: int
+    """How far it is ahead of the true one."""
+    ppm: int
+    """How much faster it runs than the true monotonic clock: -1,000,000 stands still."""
+
+
+class Clocks(NamedTuple):
+    """Those of one process."""
+
+    wall: Seen
+    monotonic: Seen
+
+
+class Glass:
+    """To look through, at any number of processes at once. Not for two threads at once."""
+
+    def __init__(self, patience_s: float | None = None) -> None:
+        self._patience_s = patience_s or PATIENCE_S
+        self._process: subprocess.Popen[bytes] | None = None
+        self._ready = False
+
+    def warm(self) -> None:
+        """Has it started, and does not wait until it is ready."""
+        if self._process is None or self._process.poll() is not None:
+            self.close()
+            command = [sys.executable, "-IS", str(GLASS), str(ORIGINAL), str(CLOCK_GETTIME)]
+            self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def look(self, processes: Collection[int]) -> dict[int, Clocks]:
+        """What the clocks of these processes say; without those that cannot be looked into.
+
+        Raises KernelRefused when nothing can be seen now.
+        """
+        if not processes:
+            return {}
+        self.warm()
+        until = time.monotonic() + self._patience_s
+        if not self._ready:
+            # One that is slow to start is not ended for it: the next would be as slow.
+            self._ready = bool(self._hear(until))
+            if not self._ready:
+                raise KernelRefused(
+                    "clocks cannot be read yet: the process that reads them is still starting"
+                )
+        assert self._process is not None
+        assert self._process.stdin is not None
+        try:
+            self._process.stdin.write(json.dumps(_patches(processes)).encode() + b"\n")
+            self._process.stdin.flush()
+            line = self._hear(until)
+        except BrokenPipeError:
+            line = b""
+        if not line:
+            self.close()
+            raise KernelRefused(f"clocks could not be read within {self._patience_s:g} s")
+        told = json.loads(line).items()
+        return {int(process): Clocks(Seen(*seen["0"]), Seen(*seen["1"])) for process, seen in told}
+
+    def close(self) -> None:
+        if self._process is not None:
+            self._process.kill()
+            self._process.communicate()
+            self._process, self._ready = None, False
+
+    def _hear(self, until: float) -> bytes:
+        """The next line; empty if none comes in time, or the process has ended."""
+        assert self._process is not None
+        assert self._process.stdout is not None
+        left_s = max(0.0, until - time.monotonic())
+        came = select.select([self._process.stdout], [], [], left_s)[0]
+        return self._process.stdout.readline() if came else b""
+
+
+def _patches(processes: Collection[int]) -> dict[int, str]:
+    """In hex, what the clock_gettime of each readable process jumps to; empty if it is unchanged."""
+    found = {}
+    for process in processes:
+        with suppress(KernelRefused):
+            patch = installed(vdso_of(process))
+            found[process] = "" if patch is None else patch.content.hex()
+    return found

@@ -1,0 +1,106 @@
+"""Reads the clocks of other processes by running copies of their patches, without touching them.
+
+Started by `probe.py` with two offsets into a patch: where it calls the kernel's clock_gettime, and its own
+entry. It imports nothing of the project. It says `ready`; then each line of input is {"PROCESS": "HEX"}, the
+code and settings copied from that process. It runs them, compares with a system call, and answers
+
+    {"PROCESS": {"0": [SHIFT_NS, PPM], "1": [SHIFT_NS, PPM]}, ...}
+
+by clock id: how far it is ahead of the true one, and how much faster it runs than the true monotonic clock.
+The true wall clock would not do for that: a time service may be correcting it, by a bit each few ms.
+"""
+
+import ctypes
+import json
+import mmap
+import sys
+import time
+from collections.abc import Callable
+
+CLOCK_GETTIME = 228
+CLOCKS = (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC)
+LOOK_S = 0.02
+TRIES = 40
+
+Look = dict[int, tuple[int, int, int]]
+"""By clock id: the true monotonic time, how far the clock is ahead of that, and of the true one of its
+kind."""
+
+Reader = Callable[[int], int]
+"""Clock id -> its time in ns."""
+
+_libc = ctypes.CDLL(None)
+_told = (ctypes.c_long * 2)()
+
+
+def true_ns(clock: int) -> int:
+    """By the kernel itself: libc's `syscall` makes no detour."""
+    _libc.syscall(CLOCK_GETTIME, clock, _told)
+    return _told[0] * 1_000_000_000 + _told[1]
+
+
+def ahead(read: Reader, clock: int, true_clock: int) -> tuple[int, int]:
+    """What the true clock says, and how far the shown one is ahead of it, in ns: of many looks the least
+    disturbed."""
+    looks = []
+    for _ in range(TRIES):
+        before = true_ns(true_clock)
+        shown = read(clock)
+        after = true_ns(true_clock)
+        looks.append((after - before, (before + after) // 2, shown))
+    _, true, shown = min(looks)
+    return true, shown - true
+
+
+def look(read: Reader) -> Look:
+    """At the clocks of one process."""
+    return {
+        clock: (*ahead(read, clock, time.CLOCK_MONOTONIC), ahead(read, clock, clock)[1]) for clock in CLOCKS
+    }
+
+
+def seen(first: Look, last: Look) -> dict[int, tuple[int, int]]:
+    """What two looks at the same clocks tell."""
+    told = {}
+    for clock, (now, after, shift) in last.items():
+        began, before, _ = first[clock]
+        told[clock] = shift, round((after - before) * 1e6 / (now - began))
+    return told
+
+
+class Copy:
+    """A `Reader` that runs a patch in a page of this process."""
+
+    def __init__(self, patch: bytes, original: int, entry: int) -> None:
+        self._page = mmap.mmap(-1, mmap.PAGESIZE, flags=mmap.MAP_PRIVATE)
+        self._page.write(patch)
+        # Its jump back into the vDSO is relative, so the copy gets an absolute one: jmp *0(%rip).
+        self._page.seek(original)
+        self._page.write(b"\xff\x25\0\0\0\0" + bytes(ctypes.cast(_libc.clock_gettime, ctypes.c_void_p)))
+        address = ctypes.addressof(ctypes.c_char.from_buffer(self._page))
+        if _libc.mprotect(ctypes.c_void_p(address), mmap.PAGESIZE, mmap.PROT_READ | mmap.PROT_EXEC):
+            raise PermissionError("the agent may not make memory executable")
+        self._clock_gettime = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, ctypes.c_void_p)(address + entry)
+
+    def __call__(self, clock: int) -> int:
+        self._clock_gettime(clock, _told)
+        return _told[0] * 1_000_000_000 + _told[1]
+
+
+def main() -> None:
+    """A line in, a line out, to the end of the input."""
+    original, entry = map(int, sys.argv[1:])
+    print("ready", flush=True)
+    for line in sys.stdin:
+        readers: dict[str, Reader] = {
+            process: Copy(bytes.fromhex(patch), original, entry) if patch else time.clock_gettime_ns
+            for process, patch in json.loads(line).items()
+        }
+        first = {process: look(read) for process, read in readers.items()}
+        time.sleep(LOOK_S)
+        told = {process: seen(first[process], look(read)) for process, read in readers.items()}
+        print(json.dumps(told), flush=True)
+
+
+if __name__ == "__main__":
+    main()

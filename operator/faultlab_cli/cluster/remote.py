@@ -1,0 +1,79 @@
+"""Ports and programs of pods, by way of the API server, for commands that are not asynchronous themselves."""
+
+import asyncio
+import contextlib
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from types import TracebackType
+
+from faultlab_cli.cluster.kube import Kube
+from faultlab_cli.cluster.transport import tls
+from faultlab_cli.errors import CliError
+from faultlab_embedded.remote.client import ApiServer, PodName, RemoteError, listen
+from faultlab_kube.credentials import CredentialsError, authorization, impersonation
+
+FRESH_S = 5.0
+"""How long the first login is reused."""
+
+
+def api_server(kube: Kube) -> ApiServer:
+    """The same cluster with the same credentials, for connections that stay open."""
+    chosen = kube.chosen
+    if chosen is None:
+        raise CliError(f"{kube.origin} has no kubeconfig to open connections with")
+    url = chosen.cluster["server"]
+    context = tls(chosen) if url.startswith("https") else None
+
+    def log_in() -> str | None:
+        try:
+            return authorization(chosen.user, chosen.user_now, context, chosen.cluster)()
+        except CredentialsError as error:
+            raise RemoteError(f"the credentials of {kube.origin} cannot be used: {error}") from error
+
+    try:
+        # A plugin may prompt, so it first runs before `exec` takes over the terminal.
+        first = log_in()
+    except RemoteError as error:
+        raise CliError(str(error)) from error
+    fresh_until = time.monotonic() + FRESH_S
+
+    def headers() -> Mapping[str, str]:
+        """Later connections log in again, because tokens expire."""
+        value = first if time.monotonic() < fresh_until else log_in()
+        return {} if value is None else {"Authorization": value}
+
+    proxy = chosen.cluster.get("proxy-url") or None
+    return ApiServer(url, headers, context, proxy, impersonation(chosen.user))
+
+
+class Forwarder:
+    """Local ports that lead to pods', for as long as the context lasts."""
+
+    def __init__(self, server: ApiServer) -> None:
+        self._server = server
+        self._loop = asyncio.new_event_loop()
+        self._thread = threading.Thread(target=self._loop.run_forever, name="port-forward", daemon=True)
+
+    def __enter__(self) -> "Forwarder":
+        self._thread.start()
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self._loop.call_soon_threadsafe(self._loop.stop)
+        self._thread.join()
+        self._loop.close()
+
+    @contextlib.contextmanager
+    def port(
+        self, pod: PodName, port: int, *, local_port: int = 0, failed: Callable[[str], None]
+    ) -> Iterator[int]:
+        """A loopback port that leads to the pod's; `failed` hears why a connection did not come about."""
+        listening = listen(self._server, pod, port, local_port=local_port, failed=failed)
+        local = asyncio.run_coroutine_threadsafe(listening.__aenter__(), self._loop).result()
+        try:
+            yield local
+        finally:
+            asyncio.run_coroutine_threadsafe(listening.__aexit__(None, None, None), self._loop).result()

@@ -1,0 +1,1 @@
+"""`faultlab lock`: runs a command while holding a distributed lock."""

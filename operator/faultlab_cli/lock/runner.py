@@ -1,0 +1,123 @@
+"""What `faultlab lock` does: acquire, run, extend, end the command when the lock is lost, release."""
+
+import math
+import os
+import signal
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from multiprocessing import Pipe
+from typing import Final
+
+from faultlab.locks import Busy, Hold, Locker, LockError, locker
+from faultlab.locks.lease_renewal import KeptHold
+from faultlab_cli.errors import CliError
+from faultlab_cli.lock.supervisor import FORWARDED, Abort, Outcome, Renewed, Signalled, supervise
+
+UNAVAILABLE: Final = 69
+"""EX_UNAVAILABLE of sysexits.h: the backend cannot be used, or the command."""
+LOST: Final = 75
+"""EX_TEMPFAIL: the lock was lost while the command ran."""
+GRACE_S: Final = 2.0
+"""Between SIGTERM and SIGKILL for a command that has lost its lock, and a fifth of the lease at most: where
+no server answers, it is gone before somebody else can have the lock."""
+_OF_THE_TERMINAL: Final = (signal.SIGINT, getattr(signal, "SIGQUIT", None))
+
+
+def run_locked(
+    backend: str,
+    name: str,
+    command: Sequence[str],
+    *,
+    lease: str,
+    wait: str | None,
+    at_most: str | None,
+    conflict_code: int,
+) -> int:
+    """The exit code. Raises CliError for what cannot be begun."""
+    lease_s = _seconds("--lease", lease)
+    wait_s = None if wait is None else _seconds("--wait", wait)
+    at_most_s = math.inf if at_most is None else _seconds("--at-most", at_most)
+    environment = dict(os.environ)
+    os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"  # else it tells the terminal that a command is started
+    try:
+        with locker(backend, lease_s) as chosen:
+            hold = chosen.acquire(name, lease_s, wait_s)
+            if hold.token is not None:
+                environment["FAULTLAB_LOCK_TOKEN"] = str(hold.token)
+            try:
+                outcome = _run_job(chosen, hold, command, environment, lease_s, at_most_s)
+            finally:
+                with suppress(LockError):  # lost, or over by itself soon
+                    chosen.release(hold)
+    except Busy as error:
+        print(f"faultlab: {error}", file=sys.stderr)
+        return conflict_code
+    except LockError as error:
+        raise CliError(str(error), code=UNAVAILABLE) from error
+    if outcome.error:
+        raise CliError(outcome.error, code=UNAVAILABLE)
+    if outcome.aborted:
+        print(f"faultlab: lost the lock and stopped the command: {outcome.aborted}", file=sys.stderr)
+        return LOST
+    return outcome.code
+
+
+def _run_job(
+    chosen: Locker,
+    hold: Hold,
+    command: Sequence[str],
+    environment: dict[str, str],
+    lease_s: float,
+    at_most_s: float,
+) -> Outcome:
+    """Renews the lease until the command and everything that it started have ended."""
+    grace_s = min(GRACE_S, lease_s / 5)
+    # Threads and signal handlers share the writer without a mutex: a short message is one atomic write.
+    reader, writer = Pipe(duplex=False)
+    writer.send(Renewed(hold.valid_until))
+    renewing = KeptHold(
+        chosen,
+        hold,
+        lease_s,
+        lambda reason: writer.send(Abort(reason)),
+        notice_s=grace_s,
+        at_most_s=at_most_s,
+        on_extended=lambda renewed: writer.send(Renewed(renewed.valid_until)),
+    )
+    with reader, writer, _forwarding_signals(writer.send), renewing:
+        try:
+            return supervise(command, environment, grace_s, reader)
+        except OSError as error:
+            return Outcome(error=f"cannot supervise {command[0]}: {error.strerror}")
+
+
+@contextmanager
+def _forwarding_signals(send: Callable[[Signalled], None]) -> Iterator[None]:
+    def forward(number: int, _frame: object) -> None:
+        send(Signalled(number, from_terminal=number in _OF_THE_TERMINAL and _in_foreground()))
+
+    before = {number: signal.signal(number, forward) for number in FORWARDED}
+    try:
+        yield
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
+
+
+def _in_foreground() -> bool:
+    """Whether Ctrl-C at a terminal has reached the command already, with all of the process group."""
+    for descriptor in range(3):
+        with suppress(OSError, AttributeError):
+            return os.tcgetpgrp(descriptor) == os.getpgrp()
+    return False
+
+
+def _seconds(option: str, text: str) -> float:
+    # Late, since the module of durations brings pydantic along.
+    from faultlab_operator.resources.duration import Duration
+
+    try:
+        return Duration(text).seconds
+    except ValueError as error:
+        raise CliError(f"{option}: {error}") from error

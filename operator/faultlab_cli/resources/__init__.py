@@ -1,0 +1,1 @@
+"""`get`, `apply`, `describe`, `logs` and `delete`."""

@@ -1,0 +1,1 @@
+"""Runs a scenario, shows it, and fetches and compares results."""

@@ -1,0 +1,134 @@
+"""A run as JUnit XML, which every CI system reads: one test case for each thing that was expected.
+
+What could not be decided is an `error` and no `skipped`, which counts as green: a run that proves nothing is
+no success.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime
+from typing import Final, Literal, NamedTuple
+from xml.etree import ElementTree
+
+import msgspec
+
+from faultlab.contract.run import SIMULATION, CheckRecord, VerdictDocument
+from faultlab_cli.terminal.escaping import escape_controls
+
+COUNTS: Final = "the run counts"
+"""The test case of what must be so for a run to prove anything: the fault stood, there was enough load."""
+
+MAX_EVIDENCE: Final = 4000
+"""Characters of what proves a failure; verdict.json has it whole."""
+
+_FORBIDDEN: Final = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
+"""What XML 1.0 cannot hold, not even escaped."""
+
+_OUTCOMES: Final[dict[str, Literal["failure", "error"]]] = {"fail": "failure", "unknown": "error"}
+
+_TYPES: Final = {"failure": "Fail", "error": "Inconclusive"}
+"""What some consumers group by."""
+
+
+class _Case(NamedTuple):
+    name: str
+    outcome: Literal["failure", "error"] | None = None
+    """None: passed."""
+    message: str = ""
+    details: str = ""
+    time_ms: float = 0.0
+
+
+def of_verdict(verdict: VerdictDocument) -> bytes:
+    """The whole document."""
+    began, ended = (datetime.fromisoformat(text) for text in (verdict.started_at, verdict.ended_at))
+    if verdict.world == SIMULATION:
+        began = ended  # It began in virtual time, and was judged in ours.
+    facts = {"verdict": verdict.verdict, "world": verdict.world, "seed": str(verdict.seed)}
+    return _document(
+        verdict.scenario,
+        tuple(_cases(verdict)),
+        began=began,
+        lasted_s=(ended - began).total_seconds(),
+        facts={**facts, **{f"version.{name}": each for name, each in verdict.versions.items()}},
+        told="\n".join(verdict.story),
+    )
+
+
+def of_failure(scenario: str, reason: str, now: datetime) -> bytes:
+    """That of a run which came to no verdict."""
+    return _document(scenario, (_Case(COUNTS, "error", reason),), began=now)
+
+
+def reasons_not_to_count(verdict: VerdictDocument) -> list[str]:
+    """Those of the verdict's reasons that are not about one of its checks."""
+    of_checks = {
+        said
+        for check in verdict.checks
+        for said in (f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}")
+    }
+    return [reason for reason in verdict.reasons if reason not in of_checks]
+
+
+def _cases(verdict: VerdictDocument) -> Iterator[_Case]:
+    missing = reasons_not_to_count(verdict)
+    yield _Case(COUNTS, "error" if missing else None, "; ".join(missing))
+    named: Counter[str] = Counter()
+    for check in verdict.checks:
+        outcome = _OUTCOMES.get(check.result)
+        named[check.name] += 1
+        # GitLab takes cases of one name for one case: a scenario may bound a measure twice.
+        name = check.name if named[check.name] == 1 else f"{check.name} ({named[check.name]})"
+        yield _Case(name, outcome, check.message, _evidence(check) if outcome else "", check.time_ms)
+
+
+def _evidence(check: CheckRecord) -> str:
+    if check.evidence is None:
+        return ""
+    text = msgspec.json.format(msgspec.json.encode(check.evidence), indent=2).decode()
+    return text if len(text) <= MAX_EVIDENCE else f"{text[:MAX_EVIDENCE]}\n... (all of it is in verdict.json)"
+
+
+def _document(
+    scenario: str,
+    cases: Sequence[_Case],
+    *,
+    began: datetime,
+    lasted_s: float = 0.0,
+    facts: dict[str, str] | None = None,
+    told: str = "",
+) -> bytes:
+    counts = {
+        "tests": str(len(cases)),
+        "failures": str(sum(case.outcome == "failure" for case in cases)),
+        "errors": str(sum(case.outcome == "error" for case in cases)),
+        "time": f"{lasted_s:.3f}",
+    }
+    root = ElementTree.Element("testsuites", {"name": "faultlab", **counts})
+    # The schema that CI systems share knows no time zones.
+    moment = began.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S")
+    about = {"name": scenario, **counts, "skipped": "0", "timestamp": moment}
+    suite = ElementTree.SubElement(root, "testsuite", {name: _clean(text) for name, text in about.items()})
+    if facts:
+        properties = ElementTree.SubElement(suite, "properties")
+        for name, value in facts.items():
+            ElementTree.SubElement(properties, "property", name=_clean(name), value=_clean(value))
+    for case in cases:
+        named = {"classname": _clean(f"faultlab.{scenario}"), "name": _clean(case.name)}
+        element = ElementTree.SubElement(suite, "testcase", named, time=f"{case.time_ms / 1000:.3f}")
+        if case.outcome is not None:
+            about = {"type": _TYPES[case.outcome], "message": _clean(case.message)}
+            found = ElementTree.SubElement(element, case.outcome, about)
+            found.text = _clean("\n\n".join(filter(None, (case.message, case.details))))
+        elif case.message:
+            ElementTree.SubElement(element, "system-out").text = _clean(case.message)
+    if told:
+        ElementTree.SubElement(suite, "system-out").text = _clean(told)
+    ElementTree.indent(root)
+    text: bytes = ElementTree.tostring(root, encoding="utf-8", xml_declaration=True)
+    return text + b"\n"
+
+
+def _clean(text: str) -> str:
+    return _FORBIDDEN.sub("\ufffd", escape_controls(text))

@@ -1,0 +1,198 @@
+"""The live view of a run: what the operator serves, drawn for a terminal, or told line by line.
+
+On a terminal a panel is redrawn in place and every event goes above it, where it stays. Without
+one (a pipe, CI) only the lines are printed.
+"""
+
+from collections import deque
+from datetime import datetime
+
+from rich.columns import Columns
+from rich.console import Console, Group, RenderableType
+from rich.panel import Panel
+from rich.progress_bar import ProgressBar
+from rich.table import Table
+from rich.text import Text
+
+from faultlab.contract.load import LoadStatus
+from faultlab.contract.member import MemberStatus
+from faultlab.contract.run import CutEdge, LiveView, RunEvent
+from faultlab.contract.wording import weighed
+from faultlab_cli.terminal.escaping import escape_controls, single_line
+
+PHASES = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check")
+STARTING = ("Pending", "Deploy", "Healthy")
+"""Phases in which a member that has never answered has not started yet."""
+SPARKS = " ▁▂▃▄▅▆▇█"
+SPARK_SECONDS = 60
+EVENT_STYLES = {
+    "LeaderElected": "bold green",
+    "LeaderLost": "bold red",
+    "RoleChanged": "bold red",
+    "Injected": "bold magenta",
+    "EffectObserved": "bold magenta",
+    "Healed": "bold blue",
+    "HealVerified": "bold blue",
+    "PhaseChanged": "bold",
+}
+"""What else members tell is yellow."""
+ALARM_STYLE = "bold white on red"
+
+
+class LiveScreen:
+    """Holds what a redraw needs beyond the last view: recent throughput."""
+
+    def __init__(self, title: str) -> None:
+        self._title = escape_controls(title)
+        self._throughput: deque[float] = deque(maxlen=SPARK_SECONDS)
+        self._second = -1
+
+    def render(self, view: LiveView) -> RenderableType:
+        """The panel for the view."""
+        self._remember(view)
+        body = Group(
+            _phases(view),
+            Text(),
+            Columns([_members(view), _side(view, list(self._throughput))], padding=(0, 4)),
+        )
+        return Panel(body, title=Text(self._title, style="bold"), title_align="left", border_style="dim")
+
+    def _remember(self, view: LiveView) -> None:
+        second = view.elapsed_ms // 1000
+        if view.load and second != self._second:
+            self._second = second
+            self._throughput.append(view.load.window.ok)
+
+
+class EventLog:
+    """Prints one line for an event, unless it is one of the many that only files keep.
+
+    What a member says again in one term is left out: one that is cut off campaigns several times a second.
+    """
+
+    def __init__(self, console: Console) -> None:
+        self._console = console
+        self._said: set[tuple[str | None, int, str]] = set()
+        self._over = False
+
+    def print(self, event: RunEvent) -> None:
+        event = weighed(event)
+        if self._over:
+            return  # what members say while they are taken down
+        self._over = event.type == "PhaseChanged" and event.subject == "Done"
+        if event.weight not in ("alarm", "news"):
+            return
+        if event.term is not None:
+            said = (event.subject, event.term, event.message)
+            if said in self._said:
+                return
+            self._said.add(said)
+        _print_event(self._console, event)
+
+
+def _print_event(console: Console, event: RunEvent) -> None:
+    clock = (
+        datetime.fromisoformat(event.wall_time.replace("Z", "+00:00")).astimezone().strftime("%H:%M:%S.%f")
+    )
+    moment = Text(clock[:-3], style="dim")
+    style = EVENT_STYLES.get(event.type, "yellow" if event.source == "member" else "default")
+    message = Text(single_line(event.message), style=ALARM_STYLE if event.weight == "alarm" else style)
+    if not console.is_terminal:
+        console.print(Text("  ").join((moment, message)), soft_wrap=True)
+        return
+    line = Table.grid(padding=(0, 2))
+    line.add_row(moment, message)
+    console.print(line)
+
+
+def _phases(view: LiveView) -> RenderableType:
+    line = Text()
+    reached = (
+        PHASES.index(view.phase) if view.phase in PHASES else (len(PHASES) if view.phase == "Done" else -1)
+    )
+    for number, phase in enumerate(PHASES):
+        if number:
+            line.append(" › ", style="dim")
+        line.append(
+            phase, style="bold reverse" if number == reached else "green" if number < reached else "dim"
+        )
+    total = max(view.expected_ms, 1)
+    spent = Text(f"{view.elapsed_ms / 1000:.0f} s of about {view.expected_ms / 1000:.0f} s", style="dim")
+    bar = Table.grid(padding=(0, 2))
+    bar.add_row(ProgressBar(total=total, completed=min(view.elapsed_ms, total), width=50), spent)
+    return Group(line, bar)
+
+
+def _members(view: LiveView) -> RenderableType:
+    known = [member.status for member in view.members if member.status is not None]
+    numbers = {
+        "TERM": any(status.term is not None for status in known),
+        "APPLIED": any(status.applied_index is not None for status in known),
+    }
+    table = Table(box=None, pad_edge=False, header_style="dim")
+    table.add_column("MEMBER")
+    table.add_column("ROLE", min_width=12)
+    for head, is_known in numbers.items():
+        if is_known or not known:
+            table.add_column(head, justify="right", min_width=7 if head == "APPLIED" else None)
+    for member in view.members:
+        status = member.status
+        if status is None:
+            starting = member.reachable or view.phase in STARTING
+            table.add_row(member.name, Text("starting", "dim") if starting else Text("unreachable", "red"))
+            continue
+        values = zip(numbers.values(), (status.term, status.applied_index), strict=True)
+        cells = ["" if value is None else str(value) for is_known, value in values if is_known]
+        table.add_row(member.name, _role(status) if member.reachable else Text("unreachable", "red"), *cells)
+    if not view.members:
+        table.add_row(Text("none yet", style="dim"))
+    return table
+
+
+def _role(status: MemberStatus) -> Text:
+    style = "bold green" if status.leads else "cyan" if status.ready else "yellow"
+    role = Text(status.role or "member", style)
+    if not status.ready:
+        role.append(" (no leader)" if status.leader is None else " (not ready)", "red")
+    return role
+
+
+def _side(view: LiveView, throughput: list[float]) -> RenderableType:
+    return Group(_load(view.load, throughput), Text(), _cuts(view.cut_edges))
+
+
+def _load(load: LoadStatus | None, throughput: list[float]) -> RenderableType:
+    if load is None:
+        return Text("no load yet", style="dim")
+    window = load.window
+    line = Text()
+    line.append(f"{window.ok:5d} ok/s", style="green")
+    line.append(f"  {window.fail:4d} fail/s", style="yellow" if window.fail else "dim")
+    line.append(f"  {window.info:3d} unknown/s", style="red" if window.info else "dim")
+    latency = Text(f"p50 {_ms(window.p50_ms)}   p99 {_ms(window.p99_ms)}", style="cyan")
+    totals = Text(f"{load.ok + load.fail + load.info} operations by {load.users} clients", style="dim")
+    return Group(line, latency, Text(_sparkline(throughput), style="green"), totals)
+
+
+def _cuts(edges: tuple[CutEdge, ...]) -> RenderableType:
+    if not edges:
+        return Text("network intact", style="dim")
+    cut = {(edge.source, edge.target) for edge in edges}
+    both = sorted({(min(e), max(e)) for e in cut if (e[1], e[0]) in cut})
+    one_way = sorted(e for e in cut if (e[1], e[0]) not in cut)
+    text = Text(f"{len(cut)} edges cut\n", style="bold magenta")
+    parts = [f"{a} ╳ {b}" for a, b in both] + [f"{a} ╳→ {b}" for a, b in one_way]
+    for start in range(0, min(len(parts), 12), 3):
+        text.append("   ".join(parts[start : start + 3]) + "\n", style="magenta")
+    if len(parts) > 12:
+        text.append(f"and {len(parts) - 12} more", style="magenta")
+    return text
+
+
+def _ms(value: float | None) -> str:
+    return "-" if value is None else f"{value:.1f} ms"
+
+
+def _sparkline(values: list[float]) -> str:
+    top = max(values, default=0) or 1
+    return "".join(SPARKS[round(value / top * (len(SPARKS) - 1))] for value in values)

@@ -1,0 +1,215 @@
+"""`faultlab report`: the runs that the lab keeps, and the files of one of them.
+
+The operator's artifact store outlives the Scenario and its namespace, so what `kubectl apply` alone
+ran can be read here afterwards.
+"""
+
+import contextlib
+import webbrowser
+from collections.abc import Callable, Sequence
+from datetime import datetime
+from pathlib import Path
+from urllib.parse import urlencode
+
+import msgspec
+from rich.console import Console
+
+from faultlab.contract.run import RunList, RunSummary
+from faultlab_cli.cluster.kube import Kube
+from faultlab_cli.cluster.operator_pod import OperatorPod
+from faultlab_cli.errors import CliError
+from faultlab_cli.resources.tables import print_columns
+from faultlab_cli.runs import artifacts, ci, comparison
+from faultlab_cli.runs.artifacts import EXIT_CODES, HISTORY_FILE, REPORT_FILE, VERDICT_FILE
+from faultlab_cli.runs.run import SCENARIOS
+from faultlab_cli.runs.summary import print_verdict
+from faultlab_cli.terminal.browser import browser_at_hand
+from faultlab_cli.terminal.documents import Output, show
+
+SHORT_UID = 8
+"""Characters of a uid that are shown; a beginning of any length that is of one run only will do."""
+NO_VERDICT = 2
+
+
+def list_runs(
+    operator: OperatorPod, console: Console, namespace: str | None, output: Output = Output.table
+) -> None:
+    """Prints the runs that the lab keeps, oldest first; of all namespaces, if None is named."""
+    runs = _runs(operator, namespace=namespace)
+    if output is not Output.table:
+        show(RunList(tuple(runs)), output)
+        return
+    if not runs:
+        where = f" in namespace {namespace}" if namespace else ""
+        console.print(f"The lab has no stored runs{where}.")
+        return
+    header = ["NAMESPACE", "NAME", "RUN", "PHASE", "VERDICT", "STARTED", "FAILOVER", "SIZE"]
+    print_columns(console, header, [_row(run) for run in runs])
+
+
+def fetch(
+    operator: OperatorPod,
+    console: Console,
+    name: str,
+    *,
+    namespace: str,
+    uid: str | None,
+    out: Path | None,
+    open_page: bool | None,
+    papers: ci.Papers = ci.NONE,
+    page_of: Callable[[str], str | None] = lambda _: None,
+    compare_with: str | None = None,
+    skip_refused: bool = True,
+) -> int:
+    """Fetches the files of a run (default: the last of this name that is over), prints its verdict and
+    opens its report, where there is a browser (`open_page` None) or in any case (True).
+
+    `page_of` says at which address the report of a run with this uid stands, for `papers`. With
+    `compare_with` (see `_earlier`) both runs are shown side by side. Returns the verdict's exit code (2 where
+    there is none). `skip_refused` passes over attempts that were refused before they started. Raises CliError
+    if there is no such run.
+    """
+    runs = _runs(operator, namespace=namespace, name=name)
+    run = _choose(runs, name, namespace, uid, operator.options)
+    if skip_refused and not uid:
+        run = _last_started(runs, run, console)
+    before = None if compare_with is None else _earlier(operator, runs, run, compare_with)
+    folder = out or _folder(run)
+    artifacts.fetch(operator, f"/v1/runs/{run.uid}", run.files, folder)
+    verdict = artifacts.verdict_in(folder)
+    if verdict is None:
+        reasons = "; ".join(run.reasons) or "no reason is known"
+        said = f"Run {run.uid} of {namespace}/{name} has no verdict ({run.phase}): {reasons}"
+        console.print(said)
+        papers.write_failure(name, said)
+        console.print(f"  files    {folder}", soft_wrap=True)
+        return NO_VERDICT
+    print_verdict(console, verdict, folder)
+    papers.write(verdict, folder, page_of(run.uid))
+    if before is not None:
+        comparison.compare(before, folder, console, open_page=open_page)
+        return EXIT_CODES[verdict.verdict]
+    page = folder / REPORT_FILE
+    if page.exists() and (browser_at_hand() if open_page is None else open_page):
+        _open(page, console)
+    return EXIT_CODES[verdict.verdict]
+
+
+def _was_refused(run: RunSummary) -> bool:
+    """Whether the operator rejected the scenario before starting it, as it does for a mistyped field."""
+    return run.phase == "Done" and not run.files.keys() & {VERDICT_FILE, HISTORY_FILE}
+
+
+def _last_started(runs: Sequence[RunSummary], latest: RunSummary, console: Console) -> RunSummary:
+    started = [run for run in runs if run.ended_at is not None and not _was_refused(run)]
+    if not started or not _was_refused(latest):
+        return latest
+    console.print(
+        f"The latest attempt did not run (--run {latest.uid[:SHORT_UID]} shows why). "
+        f"Showing run {started[-1].uid[:SHORT_UID]}, the last one that did.",
+        style="yellow",
+        soft_wrap=True,
+    )
+    return started[-1]
+
+
+def _folder(run: RunSummary) -> Path:
+    return artifacts.default_folder(run.name, datetime.fromisoformat(run.started_at))
+
+
+def _earlier(operator: OperatorPod, runs: Sequence[RunSummary], run: RunSummary, wanted: str) -> Path:
+    """The folder of the run to compare with, its files fetched: `last` is the one before, others are named by
+    their uid or its beginning, or by a folder. Raises CliError where there is none."""
+    if Path(wanted).is_dir():
+        return comparison.earlier_run(wanted, run.name)
+    judged = [each for each in runs if VERDICT_FILE in each.files and each.uid != run.uid]
+    if wanted == comparison.LAST:
+        found = [each for each in judged if each.started_at < run.started_at][-1:]
+    else:
+        found = [each for each in judged if each.uid.startswith(wanted)]
+    if len(found) != 1:
+        known = ", ".join(each.uid for each in judged) or "none"
+        raise CliError(
+            f"--compare {wanted} does not match exactly one other run of {run.namespace}/{run.name}; "
+            f"runs with a verdict: {known}. You can also give a run's folder"
+        )
+    folder = _folder(found[0])
+    artifacts.fetch(operator, f"/v1/runs/{found[0].uid}", found[0].files, folder)
+    return folder
+
+
+def address(kube: Kube, namespace: str, name: str, uid: str) -> str | None:
+    """Where browsers find the report of the run with this uid, as long as its Scenario is there to say so."""
+    with contextlib.suppress(CliError):
+        scenario = kube.find(f"{SCENARIOS.format(namespace=namespace)}/{name}") or {}
+        if scenario.get("metadata", {}).get("uid") == uid:
+            return (scenario.get("status") or {}).get("reportURL")
+    return None
+
+
+def _open(page: Path, console: Console) -> None:
+    if not webbrowser.open(page.absolute().as_uri()):
+        console.print(f"No browser could be started; open {page} in one.", soft_wrap=True)
+
+
+def _runs(operator: OperatorPod, **chosen: str | None) -> Sequence[RunSummary]:
+    query = urlencode({key: value for key, value in chosen.items() if value})
+    answer = operator.get("/v1/runs" + (f"?{query}" if query else ""))
+    try:
+        return msgspec.json.decode(answer.content, type=RunList).runs
+    except msgspec.DecodeError as error:
+        raise CliError(
+            f"cannot read the operator's list of runs ({error}): is it running another version of Faultlab?"
+        ) from error
+
+
+def _choose(
+    runs: Sequence[RunSummary], name: str, namespace: str, uid: str | None, options: str
+) -> RunSummary:
+    """`options` are those of commands that mean the same cluster."""
+    if not runs:
+        raise CliError(
+            f"the lab has no stored run of {namespace}/{name}; `faultlab report{options}` lists those it has "
+            "(the oldest are removed)"
+        )
+    if uid:
+        found = [run for run in runs if run.uid.startswith(uid)]
+        if len(found) != 1:
+            known = ", ".join(run.uid for run in runs)
+            what = "matches several runs" if found else "matches no run"
+            raise CliError(f"--run {uid} {what} of {namespace}/{name}; there are {known}")
+        chosen = found[0]
+        if chosen.ended_at is None:
+            raise CliError(f"run {chosen.uid} of {namespace}/{name} is under way (phase {chosen.phase})")
+        return chosen
+    over = [run for run in runs if run.ended_at is not None]
+    if not over:
+        raise CliError(
+            f"the run of {namespace}/{name} is under way (phase {runs[-1].phase}); "
+            f"`faultlab get scenario {name} -n {namespace}{options}` shows when it is Done"
+        )
+    return over[-1]
+
+
+def _row(run: RunSummary) -> list[str]:
+    failover = run.headline.failover_ms if run.headline else None
+    started = datetime.fromisoformat(run.started_at).astimezone()
+    return [
+        run.namespace,
+        run.name,
+        run.uid[:SHORT_UID],
+        run.phase,
+        run.verdict or "-",
+        started.strftime("%Y-%m-%d %H:%M:%S"),
+        "-" if failover is None else f"{failover:.0f} ms",
+        _size(sum(run.files.values())),
+    ]
+
+
+def _size(count: float) -> str:
+    """Bytes, in the unit that leaves at most four digits."""
+    for unit in ("B", "KiB", "MiB"):
+        if count < 1024:
+            return f"{count:.0f} {unit}"
+        count /= 1024
+    return f"{count:.1f} GiB"

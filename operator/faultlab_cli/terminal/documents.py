@@ -1,0 +1,31 @@
+"""`--output json|yaml`: what a command prints for programs, in the documents that the API has for it."""
+
+from enum import StrEnum
+from typing import Any
+
+from faultlab_cli.terminal.escaping import escape_json
+
+
+class Output(StrEnum):
+    """What `--output` takes."""
+
+    table = "table"
+    json = "json"
+    yaml = "yaml"
+
+
+def show(document: Any, output: Output) -> None:
+    """Prints plain data, or what the contract has a class for, on standard output."""
+    import msgspec
+    import typer
+
+    if output is Output.yaml:
+        typer.echo(to_yaml(msgspec.to_builtins(document)), nl=False)
+    else:
+        typer.echo(escape_json(msgspec.json.format(msgspec.json.encode(document), indent=2).decode()))
+
+
+def to_yaml(document: Any) -> str:
+    import yaml
+
+    return yaml.safe_dump(document, sort_keys=False, allow_unicode=True)

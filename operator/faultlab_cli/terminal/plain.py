@@ -1,0 +1,35 @@
+"""Lines without colours, as kubectl prints them, for people and programs: rich takes its time to start."""
+
+import json
+from typing import Any, Protocol
+
+import typer
+
+from faultlab_cli.terminal.escaping import escape_controls, escape_json
+
+
+class Printer(Protocol):
+    """The part of rich's Console that such commands use."""
+
+    def print(
+        self,
+        *objects: Any,
+        soft_wrap: bool | None = None,
+        highlight: bool | None = None,
+        markup: bool | None = None,
+    ) -> None: ...
+
+    def print_json(self, *, data: Any = None) -> None: ...
+
+
+class Plain:
+    """Prints text as it is; with `stderr` on standard error, where the other is for programs."""
+
+    def __init__(self, *, stderr: bool = False) -> None:
+        self._stderr = stderr
+
+    def print(self, *objects: Any, **_: bool | None) -> None:
+        typer.echo(escape_controls(" ".join(map(str, objects))), err=self._stderr)
+
+    def print_json(self, *, data: Any = None) -> None:
+        typer.echo(escape_json(json.dumps(data, indent=2, ensure_ascii=False)), err=self._stderr)

@@ -1,0 +1,1 @@
+"""Subresources: logs, eviction, exec, attach, port-forward, proxy and scale."""

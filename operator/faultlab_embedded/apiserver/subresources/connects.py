@@ -1,0 +1,183 @@
+"""pods/exec, pods/attach and pods/portforward: requests that become connections.
+
+Clients ask for WebSocket or for SPDY, and are refused, as far as possible, while the answer can still be a
+Status.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Sequence
+
+from aiohttp import web
+
+from faultlab_embedded.apiserver.backend import Container, NodeBackend
+from faultlab_embedded.apiserver.subresources.pods import container_of
+from faultlab_embedded.apiserver.target import Target, flag
+from faultlab_embedded.remote import channels
+from faultlab_embedded.remote.channels import Channel, ChannelWire, Wire
+from faultlab_embedded.remote.duplex import WebSocketDuplex, take_over
+from faultlab_embedded.remote.multiplex import Multiplexer, SpdyWire
+from faultlab_embedded.remote.ports import Pod, SpdyForwarder, forward_channels, is_port
+from faultlab_embedded.remote.sessions import Program, converse
+from faultlab_embedded.store.errors import ApiError, BadRequest, Forbidden, MethodNotAllowed, TooManyRequests
+from faultlab_embedded.store.registry import Registry
+
+SUBRESOURCES = ("exec", "attach", "portforward")
+MAX_CONNECTIONS = 256
+"""Open at a time; one more gets 429."""
+MAX_PORTS = 64
+CLOSE_WITHIN_S = 3.0
+SPDY = "SPDY/3.1"
+PORT_FORWARD = "portforward.k8s.io"
+TUNNEL = f"{SPDY}+{PORT_FORWARD}"
+"""SPDY in WebSocket messages: kubectl 1.31 and later."""
+_VERSIONS = "X-Stream-Protocol-Version"
+
+
+class Connects:
+    """Handlers of the subresources that upgrade their connection."""
+
+    def __init__(self, registry: Registry, backend: NodeBackend) -> None:
+        self._registry = registry
+        self._backend = backend
+        self._open = 0
+
+    async def handle(self, request: web.Request, target: Target) -> web.StreamResponse:
+        if request.method not in ("GET", "POST"):
+            raise MethodNotAllowed
+        pod = self._registry.get("pods", target.namespace, target.name or "")
+        if not _wants(request, "websocket") and not _wants(request, SPDY):
+            raise BadRequest("Upgrade request required")
+        if self._open >= MAX_CONNECTIONS:
+            raise TooManyRequests(
+                f"{MAX_CONNECTIONS} connections to pods are open, and no more are served at a time: end some"
+            )
+        namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
+        self._open += 1
+        try:
+            if target.subresource == "portforward":
+                return await _forward(request, self._backend.pod(namespace, name))
+            container = container_of(pod, request.query.get("container") or None)
+            return await _talk(request, target, self._backend.container(namespace, name, container))
+        finally:
+            self._open -= 1
+
+
+# Exec and attach
+
+
+async def _talk(request: web.Request, target: Target, container: Container) -> web.StreamResponse:
+    query = request.query
+    terminal, stdin = flag(query, "tty"), flag(query, "stdin")
+    command = query.getall("command", [])
+    wanted = [
+        channel for channel in (Channel.STDIN, Channel.STDOUT, Channel.STDERR) if _asked(request, channel)
+    ]
+    if not wanted:
+        raise BadRequest("you must specify at least 1 of stdin, stdout, stderr")
+    if target.subresource == "exec" and not command:
+        raise BadRequest("you must specify at least one command for the container")
+    response, wire = await _wire(request, [*wanted, Channel.ERROR, *([Channel.RESIZE] if terminal else [])])
+    if wire is None:
+        return response
+    try:
+        program: Program
+        if target.subresource == "exec":
+            program = await container.execute(command, stdin=stdin, terminal=terminal)
+        else:
+            program = await container.attach()
+    except ApiError as error:
+        await wire.finish(error.status())
+        return response
+    await converse(wire, program)
+    return response
+
+
+def _asked(request: web.Request, channel: Channel) -> bool:
+    """Whether the client wants a stream; a terminal has one output."""
+    if channel is Channel.STDERR and flag(request.query, "tty"):
+        return False
+    return flag(request.query, channel.name.lower())
+
+
+async def _wire(request: web.Request, streams: Sequence[Channel]) -> tuple[web.StreamResponse, Wire | None]:
+    """The answer to the request and the client behind it; None where it did not open its streams."""
+    if _wants(request, "websocket"):
+        socket = await _socket(request, (channels.V5, channels.V4, channels.V1), optional=True)
+        wire = ChannelWire(socket, streams)
+        # Clients in browsers wait for this before they let anybody type.
+        await wire.send(Channel.STDOUT if Channel.STDOUT in streams else Channel.ERROR, b"")
+        return socket, wire
+    response, multiplexer = await _spdy(request, (channels.V4,))
+    spoken = SpdyWire(multiplexer)
+    if await spoken.open(streams):
+        return response, spoken
+    with contextlib.suppress(ConnectionError):
+        await multiplexer.close()
+    return response, None
+
+
+# Port-forward
+
+
+async def _forward(request: web.Request, pod: Pod) -> web.StreamResponse:
+    if not _wants(request, "websocket"):
+        response, multiplexer = await _spdy(request, (PORT_FORWARD,))
+        await SpdyForwarder(multiplexer, pod).run()
+        return response
+    if TUNNEL in _offered(request, "Sec-WebSocket-Protocol"):
+        socket = await _socket(request, (TUNNEL,))
+        await SpdyForwarder(Multiplexer(WebSocketDuplex(socket)), pod).run()
+        return socket
+    ports = [port for value in request.query.getall("ports", []) for port in value.split(",")]
+    if not ports or len(ports) > MAX_PORTS or not all(map(is_port, ports)):
+        raise BadRequest(f'query parameter "ports" must name 1 to {MAX_PORTS} ports: ?ports=80,443')
+    socket = await _socket(request, (channels.V4,), optional=True)
+    await forward_channels(socket, pod, [int(port) for port in ports])
+    return socket
+
+
+# Upgrades
+
+
+def _wants(request: web.Request, protocol: str) -> bool:
+    upgrade = "upgrade" in request.headers.get("Connection", "").lower()
+    return upgrade and request.headers.get("Upgrade", "").lower() == protocol.lower()
+
+
+def _offered(request: web.Request, header: str) -> list[str]:
+    """Protocols that the client speaks, the one that it likes best first."""
+    values = request.headers.getall(header, [])
+    return [name.strip() for value in values for name in value.split(",") if name.strip()]
+
+
+def _agreed(request: web.Request, header: str, served: Sequence[str]) -> str | None:
+    """The protocol to speak; None where the client named none. Raises Forbidden where it speaks others."""
+    offered = _offered(request, header)
+    found = next((name for name in offered if name in served), None)
+    if offered and found is None:
+        raise Forbidden(
+            "unable to upgrade: unable to negotiate protocol: "
+            f"client supports {', '.join(offered)}; server accepts {', '.join(served)}"
+        )
+    return found
+
+
+async def _socket(
+    request: web.Request, served: Sequence[str], *, optional: bool = False
+) -> web.WebSocketResponse:
+    if _agreed(request, "Sec-WebSocket-Protocol", served) is None and not optional:
+        raise BadRequest(f"Sec-WebSocket-Protocol is required: {', '.join(served)}")
+    socket = web.WebSocketResponse(protocols=served, compress=False, timeout=CLOSE_WITHIN_S)
+    await socket.prepare(request)
+    return socket
+
+
+async def _spdy(request: web.Request, served: Sequence[str]) -> tuple[web.StreamResponse, Multiplexer]:
+    protocol = _agreed(request, _VERSIONS, served)
+    if protocol is None:
+        raise BadRequest(f"unable to upgrade: {_VERSIONS} is required")
+    headers = {"Connection": "Upgrade", "Upgrade": SPDY, _VERSIONS: protocol}
+    response = web.StreamResponse(status=101, headers=headers)
+    return response, Multiplexer(await take_over(request, response))

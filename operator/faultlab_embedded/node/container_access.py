@@ -1,0 +1,36 @@
+"""How the API server gets into a running container: its `Container`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from faultlab_embedded.node.container import ContainerRunner
+from faultlab_embedded.node.runtime.launch import StartFailed
+from faultlab_embedded.remote.sessions import Program
+from faultlab_embedded.store.errors import InternalError
+
+
+class ContainerDoor:
+    """Into one running container."""
+
+    def __init__(self, runner: ContainerRunner) -> None:
+        self._runner = runner
+
+    async def execute(self, command: Sequence[str], *, stdin: bool, terminal: bool) -> Program:
+        """Starts a program. Raises InternalError with what a container runtime would say."""
+        try:
+            return await self._runner.converse(list(command), stdin=stdin, terminal=terminal)
+        except (StartFailed, OSError) as error:
+            raise _failure("executing command in", error) from error
+
+    async def attach(self) -> Program:
+        """Its own program. Raises InternalError."""
+        try:
+            return self._runner.attach()
+        except StartFailed as error:
+            raise _failure("attaching to", error) from error
+
+
+def _failure(doing: str, error: Exception) -> InternalError:
+    what = f"error {doing} container: {error}"
+    return InternalError(f"Internal error occurred: {what}", details={"causes": [{"message": what}]})

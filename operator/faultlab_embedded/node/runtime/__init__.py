@@ -1,0 +1,1 @@
+"""The container runtime: starts processes in namespaces and reaps them."""

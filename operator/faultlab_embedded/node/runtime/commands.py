@@ -1,0 +1,91 @@
+"""Programs that somebody starts in a running container: probes, hooks, and whoever types `kubectl exec`."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import AsyncIterator, Mapping
+
+from faultlab_embedded.node.runtime import stdio
+from faultlab_embedded.node.runtime.launch import Extra, Launcher, Process
+from faultlab_embedded.node.runtime.sessions import end_session
+from faultlab_embedded.remote.channels import Channel
+
+KEPT_OUTPUT_BYTES = 10_240
+LINGER_S = 1.0
+"""After a program's end whoever else still holds its output is waited for, but no longer."""
+
+
+async def run(launcher: Launcher, pid: int, extra: Extra, timeout_s: float) -> tuple[int, str]:
+    """Runs a command beside `pid` without input: its exit code and the end of its output.
+
+    Raises StartFailed, and TimeoutError after killing it.
+    """
+    collected = bytearray()
+
+    def collect(_: str, data: bytes) -> None:
+        collected.extend(data)
+        del collected[:-KEPT_OUTPUT_BYTES]
+
+    started = await launcher.execute(pid, extra, collect)
+    try:
+        async with asyncio.timeout(timeout_s):
+            code = await started.exited
+    except (TimeoutError, asyncio.CancelledError):
+        started.kill_group()
+        raise
+    return code, collected.decode(errors="replace")
+
+
+class Command:
+    """A running program whose streams are somebody's outside: a `remote.sessions.Program`."""
+
+    def __init__(self, process: Process, stdin: stdio.Input | None, outputs: Mapping[Channel, int]) -> None:
+        self._process = process
+        self._input = stdin
+        self._outputs = dict(outputs)
+        self._late = asyncio.Event()
+        loop = asyncio.get_running_loop()
+        process.exited.add_done_callback(lambda _: loop.call_later(LINGER_S, self._late.set))
+
+    @property
+    def exited(self) -> asyncio.Future[int]:
+        return self._process.exited
+
+    def outputs(self) -> dict[Channel, AsyncIterator[bytes]]:
+        return {channel: stdio.read(fd, self._late) for channel, fd in self._outputs.items()}
+
+    async def write(self, data: bytes) -> None:
+        if self._input is not None:
+            await self._input.write(data)
+
+    async def end_input(self) -> None:
+        if self._input is not None:
+            await self._input.end()
+
+    def resize(self, columns: int, rows: int) -> None:
+        if self._input is not None:
+            self._input.resize(columns, rows)
+
+    async def hang_up(self) -> None:
+        """Ends the program, and what it started in its session."""
+        await end_session(self._process.pid)
+
+    def close(self) -> None:
+        if self._input is not None:
+            self._input.close()
+        while self._outputs:
+            os.close(self._outputs.popitem()[1])
+
+
+async def start(launcher: Launcher, pid: int, extra: Extra, *, stdin: bool, terminal: bool) -> Command:
+    """Starts a program beside `pid`. Raises StartFailed, or OSError where no terminal is to be had."""
+    ends = stdio.Ends.terminal() if terminal else stdio.Ends.pipes(stdin=stdin)
+    try:
+        process = await launcher.converse(pid, extra, ends.theirs, terminal=terminal)
+    except BaseException:
+        ends.close_ours()
+        raise
+    finally:
+        ends.close_theirs()
+    return Command(process, ends.input(), ends.outputs)

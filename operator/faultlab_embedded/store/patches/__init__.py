@@ -1,0 +1,1 @@
+"""Merge patch, strategic merge patch and server-side apply."""
