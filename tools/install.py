@@ -27,7 +27,7 @@ PYTHON = VENV / "bin" / "python"
 PROJECT = ROOT / "pyproject.toml"
 STAMPS = {"runs": VENV / ".runs", "all": VENV / ".installed"}
 TARGETS = {"runs": ".", "all": ".[dev]"}
-SOURCES = ("operator", "workloads", "chaos")
+SOURCES = ("operator", "workloads", "chaos", "embedded")
 UV = "uv>=0.5,<1"
 OF_PIP = {
     "index-url": "UV_DEFAULT_INDEX",

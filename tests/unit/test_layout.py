@@ -44,7 +44,9 @@ def test_package_and_project_have_one_version() -> None:
 
 
 def test_modules_stay_within_a_readers_grasp() -> None:
-    sources = [p for top in ("operator", "workloads", "chaos") for p in (ROOT / top).rglob("*.py")]
+    sources = [
+        p for top in ("operator", "workloads", "chaos", "embedded") for p in (ROOT / top).rglob("*.py")
+    ]
     long = {str(p.relative_to(ROOT)): n for p in sources if (n := p.read_text().count("\n")) > 500}
     assert not long
 
@@ -69,7 +71,7 @@ def test_a_system_without_children_of_its_own_is_two_folders_and_three_lines() -
     homes.append(ROOT / "workloads" / "faultlab" / "load")
     lines = [
         line
-        for top in ("operator", "workloads", "chaos")
+        for top in ("operator", "workloads", "chaos", "embedded")
         for path in (ROOT / top).rglob("*.py")
         if not {*homes} & {*path.parents} and "paxos" in path.read_text().lower()
         for line in ast.unparse(_without_docstrings(path)).splitlines()
