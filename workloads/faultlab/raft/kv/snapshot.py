@@ -17,7 +17,7 @@ Layout: MAGIC, then frames, each a little-endian u32 length and a MessagePack ar
 Everything comes in the order in which the store holds it, which the log decided, so every member writes
 the same bytes for the same log. A frame ends with the first item that brings it to SLICE_BYTES.
 
-A state that needs nothing but the first version of the log's language (version_gate.py) is written as version 2,
+A state that needs nothing but version 1 of the log format (version_gate.py) is written as version 2,
 which members of commit 4c9ffff read.
 """
 

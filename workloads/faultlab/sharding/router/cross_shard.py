@@ -2,5 +2,5 @@
 
 
 class Wide(bytes):
-    """A prepared command, as any other, that scatter_gather.py has to look at: it concerns several shards, or the
+    """A prepared command for scatter_gather.py: it concerns several shards, or the
     store as a whole. A type and no mark in the bytes, so that all others pay one comparison for it."""

@@ -1,7 +1,7 @@
 """The store as Redis Cluster would show it: which node has which slots, for clients that keep a map.
 
 Such clients find their way through a port of their own, MAP_PORT beyond the one for everybody, and it is this
-one that CLUSTER SLOTS and its kin name. So a node knows whom it may send elsewhere (endpoints.py): a client that
+one that CLUSTER SLOTS and its kin name. So a node knows whom it may redirect (endpoints.py): a client that
 knows nothing of maps would take `-MOVED` for a failure.
 """
 

@@ -267,7 +267,7 @@ class Safety:
     def _is_durable(self, index: int, log: ShadowLog, configuration: Configuration) -> bool:
         holders = self._holders(index, log)
         halves = [configuration.voters, configuration.outgoing]
-        # Not by raft/core/quorum.py, which is under test: with one wrong majority for both nobody would notice.
+        # Not by quorum.py, which is under test: with one wrong majority for both nobody would notice.
         return all(sum(voter in holders for voter in half) > len(half) // 2 for half in halves if half)
 
 
