@@ -1,0 +1,3 @@
+"""Deprecated name of `faultlab_operator.resources.duration`."""
+
+from faultlab_operator.resources.duration import *  # noqa: F403

@@ -1,0 +1,3 @@
+"""Deprecated name of `faultlab_operator.resources.group`."""
+
+from faultlab_operator.resources.group import *  # noqa: F403

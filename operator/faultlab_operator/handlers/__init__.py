@@ -1,0 +1,1 @@
+"""Deprecated: keeps the imports of systems written for earlier releases working. See `children`."""

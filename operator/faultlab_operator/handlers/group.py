@@ -1,0 +1,3 @@
+"""Deprecated name of `faultlab_operator.children.group_reconciler`."""
+
+from faultlab_operator.children.group_reconciler import *  # noqa: F403

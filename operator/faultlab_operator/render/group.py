@@ -1,0 +1,3 @@
+"""Deprecated name of `faultlab_operator.children.group`."""
+
+from faultlab_operator.children.group import *  # noqa: F403
