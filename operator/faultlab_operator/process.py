@@ -24,6 +24,7 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.reconciler import FaultReconciler
 from faultlab_operator.http import server
+from faultlab_operator.kinds import CUSTOM_RESOURCES
 from faultlab_operator.kube.agent_key import AgentKey
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection, find_connection
@@ -73,7 +74,9 @@ class Operator:
         key = AgentKey(own, self._clock, self._settings.namespace)
         async with (
             own,
-            KubeClient(connection, self._cache, may_write=lambda: lock.held) as kube,
+            KubeClient(
+                connection, self._cache, may_write=lambda: lock.held, custom_resources=CUSTOM_RESOURCES
+            ) as kube,
             aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http,
         ):
             members, loads = MembersHub(http), LoadsHub(http)

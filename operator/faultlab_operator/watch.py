@@ -11,16 +11,15 @@ from typing import Any, Final
 import kopf
 
 from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
-from faultlab_operator.children.external_pods import is_kept, systems_of
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.keys import Key, key_of
 from faultlab_operator.errors import NotFound
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.kinds import KINDS
+from faultlab_operator.kinds import KINDS, RESOURCES, WATCHED
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection, Login
-from faultlab_operator.kube.resources import RESOURCES, WATCHED
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.external_pods import is_kept, systems_of
 
 log = logging.getLogger(__name__)
 

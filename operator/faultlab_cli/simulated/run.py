@@ -23,9 +23,9 @@ from faultlab_cli.runs.summary import print_verdict
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.world import SimulatedWorld, only_cluster
 from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.runs.times import parse_time
 from faultlab_operator.scenario.collection.run_events import tell
 from faultlab_operator.scenario.dry_run import beyond_judging, objection
 from faultlab_operator.scenario.manifests import everything

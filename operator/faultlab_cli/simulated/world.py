@@ -18,6 +18,7 @@ from faultlab.sim.streams import Streams
 from faultlab_cli.errors import CliError
 from faultlab_cli.simulated.faults import SimulatedFaults
 from faultlab_cli.simulated.users import Users
+from faultlab_operator.common.times import wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.errors import OperatorError
 from faultlab_operator.faults.partition.resource import NetworkPartition, NetworkPartitionSpec
@@ -27,7 +28,6 @@ from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.record import HISTORY_FILE, write_record
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.runs.times import wall_ns
 from faultlab_operator.scenario.manifests import (
     load_manifest,
     load_name,

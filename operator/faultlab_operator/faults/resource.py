@@ -20,13 +20,13 @@ from faultlab_operator.resources.base import (
     Rule,
     ShownName,
     Status,
-    SystemReference,
     Text,
     Time,
     worded,
 )
 from faultlab_operator.resources.duration import Duration, cel_pattern
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.reference import SystemReference
 
 LED: Final = ("leader", "follower", "followers")
 """Roles that only members with a leader have; they move."""

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import random
 
-from faultlab_operator.children.external_pods import TAKES_IN
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
@@ -16,6 +15,7 @@ from faultlab_operator.faults.scope import find_scope, in_words, with_leader
 from faultlab_operator.faults.state import is_healing, is_wanted, namespace_of, parsed
 from faultlab_operator.kube.resources import MANAGED_BY
 from faultlab_operator.services import Services
+from faultlab_operator.systems.external_pods import TAKES_IN
 
 ANSWERS_WITHIN_S = 0.4
 """How long members may take to say who leads, and agents what their nodes can do. A member that does not

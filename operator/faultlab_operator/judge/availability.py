@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from faultlab.history.operations import Operation
-from faultlab_operator.runs.times import NS_PER_MS, NS_PER_S
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 
 MINIMUM_WRITES_PER_S = 200.0
 """Below this, the gaps between writes are too coarse for a failover or an unavailability in ms."""

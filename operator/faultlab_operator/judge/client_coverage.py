@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from faultlab.history.operations import Operation
+from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.runs.times import NS_PER_S
 
 SHORTEST_SILENCE_NS = NS_PER_S
 """A shorter pause proves nothing: a busy machine may let a load generator wait as long."""

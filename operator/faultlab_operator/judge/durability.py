@@ -12,8 +12,8 @@ from typing import Any, Final
 
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
+from faultlab_operator.common.formatting import counted, duration, names, seconds
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.formatting import counted, duration, names, seconds
 from faultlab_operator.judge.linearizability import in_full
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import Kept, StaleRead, stale_reads

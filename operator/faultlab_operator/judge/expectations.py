@@ -11,16 +11,16 @@ from typing import Any, NamedTuple
 import msgspec
 
 from faultlab.contract.run import CheckRecord, RunEvent
+from faultlab_operator.common.formatting import in_term
+from faultlab_operator.common.times import wall_ns
 from faultlab_operator.judge.availability import Measure
 from faultlab_operator.judge.durability import Answers
-from faultlab_operator.judge.formatting import in_term
 from faultlab_operator.judge.invariants import PROMISES, Promise, Stated
 from faultlab_operator.judge.linearizability import HistoryChecks
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.prevention import prevented, was_never_tested
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.errors import SpecError
-from faultlab_operator.runs.times import wall_ns
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import MembersMeasure
 

@@ -10,7 +10,7 @@ from faultlab.checker import CheckResult, check
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation
-from faultlab_operator.runs.times import NS_PER_S
+from faultlab_operator.common.times import NS_PER_S
 
 MODEL = "mixed"
 """What the load offers: each key a register with compare-and-set, a list or a counter."""

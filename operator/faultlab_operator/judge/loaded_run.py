@@ -7,11 +7,11 @@ from pathlib import Path
 from faultlab.contract.run import RunEvent
 from faultlab.history.events import Event, HistoryError, read_events
 from faultlab.history.operations import Operation, pair_events
+from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.leadership import reigns
 from faultlab_operator.judge.lost_writes import Kept, what_was_kept
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, read_record, read_run_events
-from faultlab_operator.runs.times import NS_PER_S, wall_ns
 
 LAG_NS = 2 * NS_PER_S
 """How far a member may be behind that answers reads by itself, once all is healed and has settled."""

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from faultlab.history.operations import Operation
+from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge import availability
 from faultlab_operator.judge.availability import Measure, Window
 from faultlab_operator.judge.reachability import hearing_under
 from faultlab_operator.judge.validity import FaultWindow
 from faultlab_operator.runs.record import RunRecord
-from faultlab_operator.runs.times import NS_PER_MS
 
 
 @dataclass(frozen=True)

@@ -10,12 +10,12 @@ from faultlab.contract.load import LoadChange, LoadConfig
 from faultlab.contract.run import FaultRecord, PhaseRecord
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
+from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.availability import Window, too_little_load
 from faultlab_operator.judge.client_coverage import Watched, silent_sides
+from faultlab_operator.judge.load_calibration import too_slow
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord
-from faultlab_operator.runs.times import NS_PER_S, wall_ns
-from faultlab_operator.scenario.load_calibration import too_slow
 
 STEADY_NS = 5 * NS_PER_S
 """How much of the time before a fault is looked at: the load's own start is not held against it."""

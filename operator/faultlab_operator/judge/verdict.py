@@ -12,12 +12,14 @@ from datetime import UTC, datetime
 
 from faultlab.contract.run import CheckRecord, OperationCounts, RunEvent, Verdict, VerdictDocument
 from faultlab.history.operations import Operation
+from faultlab_operator.common.times import format_time, wall_ns
 from faultlab_operator.judge.durability import Answers
 from faultlab_operator.judge.expectations import Findings, check_expectations, is_proof
 from faultlab_operator.judge.gaps import first_gap_ns
 from faultlab_operator.judge.invariants import accounts, check_promises, numbers
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
+from faultlab_operator.judge.load_calibration import what_was_managed
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.measures import Measured, take_all
 from faultlab_operator.judge.prevention import prevention_notes
@@ -33,8 +35,6 @@ from faultlab_operator.judge.validity import (
     steady_window,
 )
 from faultlab_operator.runs.record import RunRecord
-from faultlab_operator.runs.times import format_time, wall_ns
-from faultlab_operator.scenario.load_calibration import what_was_managed
 
 
 def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocument:

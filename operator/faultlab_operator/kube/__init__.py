@@ -1,7 +1,4 @@
-"""Talking to the API server: reading, applying, statuses, Events."""
+"""Access to the API server: reading, applying, statuses and Events.
 
-from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.kube.resources import RESOURCES, ResourceInfo
-
-__all__ = ["RESOURCES", "KubeClient", "ResourceInfo", "set_condition"]
+This module imports nothing, so that `resources` and `conditions` load without the Kubernetes client.
+"""

@@ -25,7 +25,7 @@ from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFou
 from faultlab_operator.kube.connection import Connection
 from faultlab_operator.kube.events import EventRecorder
 from faultlab_operator.kube.merge import merge_patch
-from faultlab_operator.kube.resources import RESOURCES, WATCHED, ResourceInfo, is_ours
+from faultlab_operator.kube.resources import BUILT_IN, WATCHED_BUILT_IN, ResourceInfo, is_ours
 
 log = logging.getLogger(__name__)
 
@@ -40,14 +40,22 @@ class KubeClient:
     """Use as an async context manager. Answers to writes go into the cache at once.
 
     While `may_write` says no, every write raises LeadershipLost instead of being sent.
+    The client knows the built-in kinds and those in `custom_resources`.
     """
 
     def __init__(
-        self, connection: Connection, cache: Cache, may_write: Callable[[], bool] = lambda: True
+        self,
+        connection: Connection,
+        cache: Cache,
+        may_write: Callable[[], bool] = lambda: True,
+        *,
+        custom_resources: Mapping[str, ResourceInfo] | None = None,
     ) -> None:
         self._connection = connection
         self._cache = cache
         self._may_write = may_write
+        self._resources = {**BUILT_IN, **(custom_resources or {})}
+        self._watched = {*WATCHED_BUILT_IN, *(custom_resources or {})}
         self._api: DynamicClient | None = None
         self._events = EventRecorder(self)
 
@@ -78,14 +86,14 @@ class KubeClient:
 
     async def get(self, kind: str, namespace: str, name: str) -> Object:
         """One object. Raises NotFound."""
-        return await self._call("GET", _info(kind).path(namespace, name))
+        return await self._call("GET", self._resources[kind].path(namespace, name))
 
     async def list(
         self, kind: str, namespace: str | None = None, labels: Mapping[str, str] | None = None
     ) -> list[Object]:
         """All objects of a kind, with `kind` and `apiVersion` filled in. Raises NotFound for an
         unknown kind."""
-        info = _info(kind)
+        info = self._resources[kind]
         selector = ",".join(f"{key}={value}" for key, value in (labels or {}).items())
         answer = await self._call(
             "GET", info.path(namespace), query={"labelSelector": selector} if selector else None
@@ -98,7 +106,7 @@ class KubeClient:
         query = {"fieldManager": FIELD_MANAGER, "force": "true"}
         return await self._write(
             "PATCH",
-            _info(obj["kind"]).path(metadata.get("namespace"), metadata["name"]),
+            self._resources[obj["kind"]].path(metadata.get("namespace"), metadata["name"]),
             obj,
             content_type=wire.APPLY,
             query=query,
@@ -106,7 +114,7 @@ class KubeClient:
 
     async def create(self, obj: Mapping[str, Any]) -> Object:
         """Creates the object. Raises Conflict if it exists."""
-        path = _info(obj["kind"]).path(obj["metadata"].get("namespace"))
+        path = self._resources[obj["kind"]].path(obj["metadata"].get("namespace"))
         return await self._write("POST", path, obj, query={"fieldManager": FIELD_MANAGER})
 
     async def try_out(self, obj: Mapping[str, Any]) -> None:
@@ -114,7 +122,7 @@ class KubeClient:
 
         Raises Refused for one that is wrong or has unknown fields. One of its name may be there.
         """
-        path = _info(obj["kind"]).path(obj["metadata"].get("namespace"))
+        path = self._resources[obj["kind"]].path(obj["metadata"].get("namespace"))
         query = {"fieldManager": FIELD_MANAGER, "dryRun": "All", "fieldValidation": "Strict"}
         with suppress(Conflict):
             await self._call("POST", path, body=obj, query=query)
@@ -123,7 +131,7 @@ class KubeClient:
         """Puts the object in the place of the version that its `metadata.resourceVersion` names. Raises
         Conflict if that is not the newest, NotFound if there is none."""
         metadata = obj["metadata"]
-        path = _info(obj["kind"]).path(metadata.get("namespace"), metadata["name"])
+        path = self._resources[obj["kind"]].path(metadata.get("namespace"), metadata["name"])
         return await self._write("PUT", path, obj, query={"fieldManager": FIELD_MANAGER})
 
     async def patch(
@@ -137,7 +145,7 @@ class KubeClient:
         """A merge patch. Raises NotFound."""
         return await self._write(
             "PATCH",
-            _info(kind).path(namespace, name, subresource),
+            self._resources[kind].path(namespace, name, subresource),
             patch,
             content_type=wire.MERGE,
             query={"fieldManager": FIELD_MANAGER},
@@ -162,7 +170,7 @@ class KubeClient:
             {"op": "test", "path": "/metadata/uid", "value": uid},
             {"op": "add", "path": "/status", "value": status},
         ]
-        path = _info(kind).path(namespace, name, "status")
+        path = self._resources[kind].path(namespace, name, "status")
         query = {"fieldManager": FIELD_MANAGER}
         try:
             written = await self._call(
@@ -200,7 +208,7 @@ class KubeClient:
         `uid`, is another one by now)."""
         body = wire.deletion(uid, grace_seconds)
         try:
-            await self._call("DELETE", _info(kind).path(namespace, name), body=body)
+            await self._call("DELETE", self._resources[kind].path(namespace, name), body=body)
         except (NotFound, Conflict):
             return False
         return True
@@ -221,7 +229,7 @@ class KubeClient:
     ) -> Object:
         answer = await self._call(method, path, body=body, content_type=content_type, query=query)
         kind = answer.get("kind", "")
-        if kind in WATCHED and is_ours(kind, answer["metadata"].get("labels")):
+        if kind in self._watched and is_ours(kind, answer["metadata"].get("labels")):
             self._cache.put(answer)
         return answer
 
@@ -273,10 +281,6 @@ class KubeClient:
         async with response:
             answer: Object = await response.json(content_type=None)
             return answer
-
-
-def _info(kind: str) -> ResourceInfo:
-    return RESOURCES[kind]
 
 
 def _failure(method: str, path: str, refusal: ApiException) -> KubeError:

@@ -12,12 +12,9 @@ from collections import OrderedDict
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final, Protocol
 
 from faultlab_operator.errors import KubeError, LeadershipLost
-
-if TYPE_CHECKING:
-    from faultlab_operator.kube.client import KubeClient
 
 log = logging.getLogger(__name__)
 
@@ -44,10 +41,18 @@ class _Budget:
     at: float
 
 
+class ObjectWriter(Protocol):
+    """The part of the API client that the recorder needs."""
+
+    async def create(self, obj: Mapping[str, Any]) -> object: ...
+
+    async def patch(self, kind: str, namespace: str, name: str, patch: Mapping[str, Any]) -> object: ...
+
+
 class EventRecorder:
     """Writes Events through a client."""
 
-    def __init__(self, kube: "KubeClient") -> None:
+    def __init__(self, kube: ObjectWriter) -> None:
         self._kube = kube
         self._posted: OrderedDict[tuple[str, str, str], _Posted] = OrderedDict()
         self._budgets: OrderedDict[str, _Budget] = OrderedDict()

@@ -9,7 +9,7 @@ from faultlab_operator.core.clock import Clock, rfc3339
 from faultlab_operator.core.leader import POLL_S, RENEW_S, Election, Record
 from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.resources import RESOURCES
+from faultlab_operator.kube.resources import BUILT_IN
 
 log = logging.getLogger(__name__)
 
@@ -153,7 +153,7 @@ def _lease(namespace: str, record: Record) -> dict[str, Any]:
     if record.version:
         metadata["resourceVersion"] = record.version
     return {
-        "apiVersion": RESOURCES["Lease"].api_version,
+        "apiVersion": BUILT_IN["Lease"].api_version,
         "kind": "Lease",
         "metadata": metadata,
         "spec": {

@@ -1,10 +1,8 @@
-"""The kinds that the operator reads or writes, and where the API server serves them."""
+"""The built-in kinds that the operator reads or writes, and where the API server serves them."""
 
 from typing import Final, NamedTuple
 
 from faultlab_kube import wire
-from faultlab_operator.kinds import KINDS
-from faultlab_operator.resources.base import API_VERSION
 
 
 class ResourceInfo(NamedTuple):
@@ -22,8 +20,7 @@ class ResourceInfo(NamedTuple):
 
 _ADMISSION: Final = "admissionregistration.k8s.io/v1"
 
-RESOURCES: Final[dict[str, ResourceInfo]] = {
-    **{kind: ResourceInfo(API_VERSION, model.plural) for kind, model in KINDS.items()},
+BUILT_IN: Final[dict[str, ResourceInfo]] = {
     "Namespace": ResourceInfo("v1", "namespaces", namespaced=False),
     "Pod": ResourceInfo("v1", "pods"),
     "Service": ResourceInfo("v1", "services"),
@@ -41,8 +38,8 @@ RESOURCES: Final[dict[str, ResourceInfo]] = {
     ),
 }
 
-WATCHED: Final = (*KINDS, "Namespace", "StatefulSet", "Pod")
-"""What the cache holds. Pods and StatefulSets only where `is_ours` says so."""
+WATCHED_BUILT_IN: Final = ("Namespace", "StatefulSet", "Pod")
+"""The built-in kinds that the cache holds. Pods and StatefulSets only where `is_ours` says so."""
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
 APP_NAME: Final = "app.kubernetes.io/name"

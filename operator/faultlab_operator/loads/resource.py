@@ -5,9 +5,10 @@ from typing import Annotated, ClassVar, Final, Literal
 from pydantic import Field
 
 from faultlab.contract.load import MOST_NEW_KEYS
-from faultlab_operator.resources.base import AGE, Column, Model, Resource, Rule, Status, SystemReference, Text
+from faultlab_operator.resources.base import AGE, Column, Model, Resource, Rule, Status, Text
 from faultlab_operator.resources.containers import SecretName
 from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.systems.reference import SystemReference
 
 
 class Arrival(Model):

@@ -28,8 +28,8 @@ from faultlab.contract.observatory import (
 from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab.history.events import HistoryError, read_events
 from faultlab_operator.core import Key
-from faultlab_operator.http.observatory.clashes import clash_of, missing_ends
 from faultlab_operator.loads.pod import load_pod_name
+from faultlab_operator.replay.clashes import clash_of, missing_ends
 from faultlab_operator.replay.members import Members
 from faultlab_operator.replay.operations import ticks
 from faultlab_operator.replay.proofs import proofs_of, read_verdict

@@ -18,11 +18,11 @@ from faultlab.contract.observatory import Mark
 from faultlab.contract.proofs import Guilty, Held, Proof, Proofs
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab.history.operations import Operation
-from faultlab_operator.judge.formatting import duration
+from faultlab_operator.common.formatting import duration
+from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.linearizability import MODEL, STALE_MODEL
 from faultlab_operator.replay.view_model import unix_ms
 from faultlab_operator.runs.record import VERDICT_FILE, read_record
-from faultlab_operator.runs.times import NS_PER_MS
 
 MOST_DRAWN: Final = 40
 """Operations or events of one proof; more cannot be told apart."""

@@ -7,14 +7,13 @@ from pydantic import ValidationError
 
 from faultlab.contract.observatory import Member, System
 from faultlab.contract.run import MemberView, who_leads
+from faultlab_operator.common.times import NS_PER_MS, wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import FaultResource
-from faultlab_operator.http.observatory.keys import WAYS
 from faultlab_operator.judge.expectations import meaning_of
-from faultlab_operator.runs.times import NS_PER_MS, wall_ns
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.contract import Place
+from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS, Place
 
 
 def unix_ms(text: str | None) -> int | None:
@@ -86,7 +85,7 @@ def speaks_of(manifest: Mapping[str, Any]) -> str | None:
     except ValidationError:
         return None
     speaks = system.speaks(parsed)
-    return speaks if speaks in WAYS and system.doors(parsed) else None
+    return speaks if speaks in KEY_VALUE_PROTOCOLS and system.doors(parsed) else None
 
 
 def parsed_fault(manifest: Mapping[str, Any]) -> FaultResource | None:

@@ -12,8 +12,8 @@ from pydantic import ValidationError
 
 from faultlab.contract.observatory import Change
 from faultlab.contract.run import VerdictDocument
+from faultlab_operator.common.formatting import duration
 from faultlab_operator.judge.availability import silences
-from faultlab_operator.judge.formatting import duration
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.story.availability import PAUSE_NS
 from faultlab_operator.report import charts

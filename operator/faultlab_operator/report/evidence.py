@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from html import escape
 from typing import Any
 
-from faultlab_operator.runs.times import NS_PER_S
+from faultlab_operator.common.times import NS_PER_S
 
 MAX_LENGTH = 60
 """Of what a read returned, in a table; a list may have thousands of letters."""

@@ -13,10 +13,10 @@ import msgspec
 
 from faultlab.contract.heat import EVEN, HOTTEST, LEVELS, NODES, node_levels
 from faultlab.contract.run import HeatMap, HeatMark
+from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.report.sections import section
 from faultlab_operator.report.svg import element
 from faultlab_operator.report.time_axis import BOTTOM, RIGHT, TOP, WIDTH, Frame, chart, room_for
-from faultlab_operator.runs.times import NS_PER_S
 
 DEMAND_COLOUR: Final = "#4d8fcc"
 """Of the rows below the nodes. A popular shard is not a problem in itself, so it gets no warning colour."""

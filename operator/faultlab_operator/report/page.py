@@ -13,7 +13,8 @@ from typing import Final
 from faultlab.contract.observatory import Change
 from faultlab.contract.proofs import Proof
 from faultlab.contract.run import FaultRecord, RunEvent, VerdictDocument
-from faultlab_operator.judge.formatting import in_term
+from faultlab_operator.common.formatting import in_term
+from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.reachability import hearing_under, leader_title
@@ -34,7 +35,6 @@ from faultlab_operator.report.sections import checks, event_list, facts, faults,
 from faultlab_operator.report.series import Buckets, bucketed, role_lanes
 from faultlab_operator.report.time_axis import Band, Frame, Mark, room_for
 from faultlab_operator.runs.record import RunRecord
-from faultlab_operator.runs.times import NS_PER_S
 
 POLICY: Final = (
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'"

@@ -5,9 +5,9 @@ from html import escape
 from typing import Final
 
 from faultlab.contract.run import CheckRecord, FaultRecord, PartRecord, PhaseRecord, RunEvent, TableRecord
+from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.expectations import meaning_of
 from faultlab_operator.report.evidence import evidence, table
-from faultlab_operator.runs.times import NS_PER_S, wall_ns
 
 MAX_EVENTS = 2000
 MAX_MESSAGE = 160

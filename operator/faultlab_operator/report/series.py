@@ -8,8 +8,8 @@ from dataclasses import dataclass
 
 from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.story.availability import is_unequal_cas
-from faultlab_operator.runs.times import NS_PER_MS, NS_PER_S
 
 BUCKET_MS = 250
 """At least."""

@@ -147,17 +147,6 @@ class OneOf:
         return name
 
 
-def kinds_of_systems() -> Iterable[str]:
-    """Of every system that the lab knows."""
-    from faultlab_operator.systems import SYSTEMS
-
-    return SYSTEMS
-
-
-SystemKind = Annotated[str, OneOf(kinds_of_systems)]
-"""The kind of a system that the lab knows."""
-
-
 class OpenModel(Model):
     """A piece of a manifest of which the rules here read only some fields: the others stay as they are
     written, and are what the resource says that they become."""
@@ -173,13 +162,6 @@ class OpenModel(Model):
         node.pop("additionalProperties", None)
         node["x-kubernetes-preserve-unknown-fields"] = True
         return reference
-
-
-class SystemReference(Model):
-    """A system in the same namespace."""
-
-    kind: SystemKind = Field(description="The system's kind.")
-    name: SystemName = Field(description="The system's name, in this namespace.")
 
 
 class Condition(Model):

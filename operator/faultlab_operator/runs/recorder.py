@@ -15,9 +15,9 @@ import msgspec
 
 from faultlab.contract.member import MemberEvent, Weight
 from faultlab.contract.run import RunEvent
+from faultlab_operator.common.times import wall_ns
 from faultlab_operator.errors import StorageError
 from faultlab_operator.runs.record import EVENTS_FILE, read_run_events, replace_file
-from faultlab_operator.runs.times import wall_ns
 
 log = logging.getLogger(__name__)
 

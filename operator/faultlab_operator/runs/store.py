@@ -16,9 +16,9 @@ from typing import Final
 import msgspec
 
 from faultlab.contract.run import RunSummary, VerdictDocument
+from faultlab_operator.common.times import format_time
 from faultlab_operator.errors import StorageError
 from faultlab_operator.runs.record import ARTIFACTS, VERDICT_FILE, replace_file
-from faultlab_operator.runs.times import format_time
 
 log = logging.getLogger(__name__)
 

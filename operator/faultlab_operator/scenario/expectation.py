@@ -11,12 +11,14 @@ from faultlab_operator.systems import SYSTEMS
 
 
 def _checks() -> Iterable[str]:
+    # Imported late: the command line loads the models faster without the checker.
     from faultlab_operator.judge.expectations import names_of_checks
 
     return names_of_checks()
 
 
 def _anomalies() -> Iterable[str]:
+    # Imported late: the command line loads the models faster without the checker.
     from faultlab_operator.judge.expectations import names_of_anomalies
 
     return names_of_anomalies()

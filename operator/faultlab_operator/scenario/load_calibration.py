@@ -5,24 +5,14 @@ up, and what is measured is the queue. So the warm-up looks what comes of the lo
 to a rate at which answers come in time. How far down still proves something is judged from the history.
 """
 
-from collections.abc import Mapping, Sequence
 from math import ceil
-from statistics import median
-from typing import Any, Final
+from typing import Final
 
 from faultlab.contract.load import LoadStatus
-from faultlab.history.operations import Operation
-from faultlab_operator.judge.availability import MINIMUM_WRITES_PER_S, Window, offered_writes_per_s
-from faultlab_operator.judge.served_ratio import share_served
-from faultlab_operator.runs.times import NS_PER_MS
+from faultlab_operator.judge.availability import MINIMUM_WRITES_PER_S
+from faultlab_operator.judge.load_calibration import LATE_MS, MET, TOO_LATE_MS
 from faultlab_operator.scenario.resource import ScenarioSpec
 
-LATE_MS: Final = 250.0
-"""A median answer that takes longer is no answer of a healthy system: the machine is behind."""
-TOO_LATE_MS: Final = 500.0
-"""Where half of the answers take as long before any fault, an outage cannot be told from an everyday one."""
-MET: Final = 0.9
-"""The part of a rate that has to be done for it to be managed."""
 MEASURED_S: Final = 2.0
 """How long the load has to have been the same before it is judged: one bad second is no measure."""
 CATCHING_UP: Final = 1.03
@@ -88,54 +78,3 @@ def _rate_with_enough_writes(spec: ScenarioSpec) -> float:
     mix = spec.load.mix
     writes = sum(weight for f, weight in mix if f != "read")
     return round(ROOM_FOR_CHANCE * MINIMUM_WRITES_PER_S * (mix.read + writes) / writes, 3) if writes else 0.0
-
-
-def too_slow(arrival: Mapping[str, Any], operations: Sequence[Operation], steady: Window) -> str | None:
-    """Why nothing can be told from a run on such a machine, None where something can.
-
-    In a closed loop many users make long queues by themselves; that is no sign of a slow machine.
-    """
-    late_ms = median_ms([op for op in operations if steady.holds(op.due)])
-    if arrival.get("mode") != "constantRate" or late_ms is None or late_ms < TOO_LATE_MS:
-        return None
-    return (
-        f"this machine was too slow to prove anything: before any fault half of the answers took longer than "
-        f"{late_ms:.0f} ms; use a lower arrival.operationsPerSecond, or close what else runs on it"
-    )
-
-
-def what_was_managed(
-    arrival: Mapping[str, Any], operations: Sequence[Operation], steady: Window, faults: Sequence[Window]
-) -> tuple[str, ...]:
-    """What everybody has to know who reads the run's numbers; nothing where the machine kept up.
-
-    `steady` is the last stretch before the first fault.
-    """
-    said = []
-    wanted = arrival.get("operationsPerSecond")
-    due = sum(1 for op in operations if steady.holds(op.due))
-    if wanted and due and due / steady.seconds < MET * wanted:
-        writes = offered_writes_per_s(operations, steady)
-        said.append(
-            f"This machine managed {due / steady.seconds:.0f} of the {wanted:.0f} operations/s that were "
-            f"wanted ({writes:.0f} writes/s), and was given no more."
-        )
-    undisturbed = [op for op in operations if not any(fault.holds(op.due) for fault in faults)]
-    late_ms = median_ms(undisturbed)
-    # Where a system refuses what it has no capacity for, others wait for it, on any machine.
-    if late_ms is not None and late_ms > LATE_MS and share_served(operations) is None:
-        said.append(
-            f"Half of the answers took longer than {late_ms:.0f} ms, even while nothing was cut off: "
-            + (
-                "this machine was slow."
-                if wanted
-                else "this machine is slow, or the load's users are too many."
-            )
-        )
-    return tuple(said)
-
-
-def median_ms(operations: Sequence[Operation]) -> float | None:
-    """Of the answers that were `ok`, counted from when each operation was due."""
-    latencies = [op.latency for op in operations if op.outcome == "ok" and op.latency is not None]
-    return median(latencies) / NS_PER_MS if latencies else None

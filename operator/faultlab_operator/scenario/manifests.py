@@ -6,11 +6,13 @@ from typing import Any
 from faultlab.contract.labels import SCENARIO
 from faultlab_operator.children.common import owner_reference
 from faultlab_operator.core import Cache, Key
-from faultlab_operator.kinds import KINDS
-from faultlab_operator.resources.base import API_VERSION, Model, SystemReference
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.loads.resource import LoadTest
+from faultlab_operator.resources.base import API_VERSION, Model, Resource
 from faultlab_operator.scenario.raw.manifests import is_plain, plain_spec
 from faultlab_operator.scenario.resource import Scenario, SystemManifest
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.reference import SystemReference
 
 
 def own_systems(scenario: Scenario) -> dict[Key, SystemManifest]:
@@ -121,7 +123,13 @@ def everything(scenario: Scenario, seed: int) -> list[dict[str, Any]]:
 def with_defaults(kind: str, spec: Mapping[str, Any]) -> dict[str, Any]:
     """The spec of a resource of the lab's as an API server stores it. Raises pydantic.ValidationError for one
     that none would take."""
-    model = KINDS[kind].model_fields["spec"].annotation
+    resources: dict[str, type[Resource]] = {
+        Scenario.kind_name: Scenario,
+        LoadTest.kind_name: LoadTest,
+        **{name: system.resource for name, system in SYSTEMS.items()},
+        **{name: fault.resource for name, fault in FAULTS.items()},
+    }
+    model = resources[kind].model_fields["spec"].annotation
     assert isinstance(model, type), f"{kind} has no spec of its own"
     assert issubclass(model, Model), f"{kind} has no spec of its own"
     return model.model_validate(spec).wire()

@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from faultlab.contract.run import Phase, PhaseRecord, Verdict
-from faultlab_operator.runs.times import format_time, parse_time
+from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.scenario.load_calibration import lacks_baseline, rate_to_go_down_to, seems_behind
 from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.scenario.resource import ScenarioSpec

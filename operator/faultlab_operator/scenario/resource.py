@@ -5,6 +5,7 @@ from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
 
+from faultlab_operator.faults import FAULTS
 from faultlab_operator.loads.resource import LoadTestSpec
 from faultlab_operator.resources.base import (
     AGE,
@@ -18,14 +19,13 @@ from faultlab_operator.resources.base import (
     ShownName,
     Status,
     SystemName,
-    SystemReference,
     Text,
     Time,
-    kinds_of_systems,
 )
 from faultlab_operator.resources.duration import Duration, cel_pattern
 from faultlab_operator.scenario.expectation import Expectation
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.reference import SystemReference, kinds_of_systems
 
 PhaseName = Literal[
     "Pending", "Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check", "Done"
@@ -47,8 +47,6 @@ def _kinds_of_manifests() -> Iterable[str]:
 
 
 def _kinds_of_faults() -> Iterable[str]:
-    from faultlab_operator.faults import FAULTS
-
     return FAULTS
 
 

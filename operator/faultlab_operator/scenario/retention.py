@@ -16,9 +16,9 @@ from typing import Any, Final
 import msgspec
 
 from faultlab.contract.run import Headline, RunSummary, VerdictDocument
+from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key, Settings
 from faultlab_operator.runs.store import RunStore, StoredRun, started, verdict_of
-from faultlab_operator.runs.times import format_time, parse_time
 from faultlab_operator.scenario.phases import expected_ms
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services

@@ -9,6 +9,7 @@ import msgspec
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord, VerdictDocument
+from faultlab_operator.common.times import from_wall_ns, load_start_wall_ns, wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import (
@@ -19,7 +20,6 @@ from faultlab_operator.runs.record import (
     write_record,
 )
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.runs.times import from_wall_ns, load_start_wall_ns, wall_ns
 from faultlab_operator.scenario.collection.event_collector import Listening
 from faultlab_operator.scenario.collection.external_histories import Writers
 from faultlab_operator.scenario.judge_process import JudgeProcess

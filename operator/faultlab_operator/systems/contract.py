@@ -15,6 +15,9 @@ if TYPE_CHECKING:
     from faultlab_operator.core import Key
     from faultlab_operator.services import Services
 
+KEY_VALUE_PROTOCOLS = frozenset({"faultlab", "sharded", "redis", "etcd"})
+"""The values of `System.speaks` for which the page can read and write a key."""
+
 
 ResourceT = TypeVar("ResourceT", bound=Resource)
 

@@ -13,7 +13,7 @@ from real_api import TOKEN as ADMINISTRATOR
 
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.access import POLICY
-from faultlab_operator.kube.resources import RESOURCES
+from faultlab_operator.kinds import RESOURCES
 
 GRANTED = [f"granted-{number}" for number in range(24)]
 SPECS: dict[str, Object] = {

@@ -8,7 +8,7 @@ import pytest
 from real_api import RealApi, find_programs
 
 from faultlab_operator.api.generate import load_crds
-from faultlab_operator.kube.resources import RESOURCES
+from faultlab_operator.kinds import RESOURCES
 
 
 class Answer(NamedTuple):

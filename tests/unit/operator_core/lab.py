@@ -18,15 +18,15 @@ from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry
 from faultlab_kube.kubeconfig import Chosen
 from faultlab_operator.api.generate import load_crds
-from faultlab_operator.children.external_pods import is_kept
 from faultlab_operator.core import Cache, Key, Settings, SystemClock, WorkQueue
+from faultlab_operator.kinds import CUSTOM_RESOURCES, RESOURCES, WATCHED
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection
-from faultlab_operator.kube.resources import RESOURCES, WATCHED
 from faultlab_operator.loads.reconciler import LoadTestReconciler
 from faultlab_operator.members import LoadsHub, MembersHub
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.external_pods import is_kept
 from faultlab_operator.watch import keys_to_wake
 
 TOKEN = "tests-only"
@@ -95,7 +95,7 @@ async def serving() -> AsyncIterator[tuple[Registry, str]]:
 
 def client(address: str, cache: Cache) -> KubeClient:
     chosen = Chosen("tests", "", cluster={"server": address}, user={"token": TOKEN}, user_now=dict)
-    return KubeClient(Connection(chosen), cache)
+    return KubeClient(Connection(chosen), cache, custom_resources=CUSTOM_RESOURCES)
 
 
 @dataclass

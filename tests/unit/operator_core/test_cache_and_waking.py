@@ -4,7 +4,7 @@ from typing import Any
 
 from faultlab_operator.api import KINDS
 from faultlab_operator.core import Cache, Key
-from faultlab_operator.kube.resources import WATCHED
+from faultlab_operator.kinds import WATCHED
 from faultlab_operator.watch import fill, keys_to_wake
 
 

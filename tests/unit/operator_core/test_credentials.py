@@ -16,9 +16,9 @@ from faultlab_kube.kubeconfig import Chosen, service_account
 from faultlab_operator import watch
 from faultlab_operator.core import Cache
 from faultlab_operator.errors import LeadershipLost, Unavailable
+from faultlab_operator.kinds import RESOURCES, WATCHED
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection, find_connection
-from faultlab_operator.kube.resources import RESOURCES, WATCHED
 from faultlab_operator.process import _kopf_settings
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from faultlab_operator.core import Cache
 from faultlab_operator.errors import Conflict, NotFound, Refused, Unavailable
-from faultlab_operator.kube import KubeClient
+from faultlab_operator.kube.client import KubeClient
 
 from .lab import NAMESPACE, TOKEN, client, serving
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from faultlab.contract.member import PeerProgress, RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.api import RaftCluster
-from faultlab_operator.kube import set_condition
+from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.kube.merge import merge_patch
 from faultlab_operator.resources.quantity import quantity
 from faultlab_operator.systems.raft.summary import summarise

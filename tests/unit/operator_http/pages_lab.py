@@ -15,11 +15,11 @@ from faultlab.contract.load import LoadStatus, LoadWindow
 from faultlab.contract.load_timeline import LabNews
 from faultlab.contract.member import MemberEvent, RaftStatus
 from faultlab.contract.run import MemberView, RunSummary
+from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Cache, Key, Settings, SystemClock
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.http.server import start
 from faultlab_operator.runs.store import RunStore
-from faultlab_operator.runs.times import format_time
 from faultlab_operator.services import Services
 
 NOW = datetime(2026, 6, 1, tzinfo=UTC)

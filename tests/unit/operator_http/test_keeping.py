@@ -12,10 +12,10 @@ import msgspec
 import pytest
 
 from faultlab.contract.run import OperationCounts, RunSummary, VerdictDocument
+from faultlab_operator.common.times import format_time
 from faultlab_operator.errors import StorageError
 from faultlab_operator.runs.record import replace_file
 from faultlab_operator.runs.store import RunStore
-from faultlab_operator.runs.times import format_time
 from faultlab_operator.scenario import retention
 from faultlab_operator.scenario.retention import Bounds, RunKeeper, beyond
 

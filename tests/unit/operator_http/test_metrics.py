@@ -7,8 +7,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from faultlab.contract.member import MemberEvent
 from faultlab.contract.observatory import Fault, Hold, Holds, NodeLoad, Spread, System
+from faultlab_operator.common.times import format_time
 from faultlab_operator.http.metrics import FAMILIES, samples_of
-from faultlab_operator.runs.times import format_time
 
 from .pages_lab import Lab
 

@@ -8,9 +8,9 @@ import pytest
 
 from faultlab.contract.load import LoadStatus, LoadWindow
 from faultlab.contract.observatory import Change, Gone, Lab, Spread, System, Tick
+from faultlab_operator.common.times import format_time
 from faultlab_operator.http.observatory.journal import AT_ONCE_BYTES, Journal
 from faultlab_operator.replay.throughput import Pace
-from faultlab_operator.runs.times import format_time
 
 
 def system(at_ms: int, name: str = "demo", leader: str | None = None) -> System:

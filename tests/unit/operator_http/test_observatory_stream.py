@@ -14,10 +14,10 @@ from aiohttp.test_utils import TestClient, TestServer
 
 from faultlab.contract.member import MemberEvent
 from faultlab.contract.observatory import Change, Fault, Gone, Lab, Mark, Run, System, Tick
+from faultlab_operator.common.times import format_time
 from faultlab_operator.http.observatory import stream
 from faultlab_operator.http.observatory.journal import Journal
 from faultlab_operator.http.server import SHUTDOWN_S, start
-from faultlab_operator.runs.times import format_time
 
 from .pages_lab import NOW, until
 from .pages_lab import Lab as Room

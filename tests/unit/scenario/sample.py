@@ -9,8 +9,8 @@ import msgspec
 
 from faultlab.contract.run import CutEdge, FaultRecord, PhaseRecord, RunEvent
 from faultlab.history.events import Event, write_events
+from faultlab_operator.common.times import from_wall_ns, wall_ns
 from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, write_record
-from faultlab_operator.runs.times import from_wall_ns, wall_ns
 
 START = wall_ns("2026-01-31T12:00:00.000000Z")
 MEMBERS = tuple(f"demo-{index}" for index in range(5))

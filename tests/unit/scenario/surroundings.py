@@ -15,12 +15,12 @@ from faultlab.contract.load import LoadStatus, LoadWindow
 from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.run import MemberView, RunEvent
 from faultlab.history.events import Event, write_events
+from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Cache, Key, Settings, SystemClock, rfc3339
 from faultlab_operator.errors import MemberUnreachable, NotFound, Refused
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.kube.merge import merge_patch
 from faultlab_operator.runs.store import RunStore
-from faultlab_operator.runs.times import format_time
 from faultlab_operator.scenario.judge_process import JudgeProcess
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
 from faultlab_operator.services import Services

@@ -15,10 +15,11 @@ from faultlab.history.operations import Operation
 from faultlab_operator.api import ScenarioSpec
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.load_calibration import LATE_MS, what_was_managed
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.validity import steady_window
 from faultlab_operator.judge.verdict import judge
-from faultlab_operator.scenario.load_calibration import LATE_MS, rate_to_go_down_to, what_was_managed
+from faultlab_operator.scenario.load_calibration import rate_to_go_down_to
 
 from .sample import CUT_AT, HEALED_AT, LOAD_ENDS, MS, SPEC, S, Sample, sample
 

@@ -11,8 +11,8 @@ import pytest
 from faultlab.contract.load import LoadChange, LoadOffer, LoadPace, LoadStatus, LoadWindow
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.api import ScenarioSpec
+from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key
-from faultlab_operator.runs.times import format_time, parse_time
 from faultlab_operator.scenario.observation import see_fault
 from faultlab_operator.scenario.phases import WARM_UP_PATIENCE_S, Progress, plan
 from faultlab_operator.scenario.world import (

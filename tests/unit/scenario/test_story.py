@@ -7,9 +7,9 @@ import msgspec
 import pytest
 
 from faultlab.contract.run import CutEdge, VerdictDocument
+from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
-from faultlab_operator.judge.reachability import Hearing
 from faultlab_operator.judge.verdict import judge
 
 from .sample import CUT_AT, HEALED_AT, MEMBERS, MS, SPEC, S, Sample, at, sample
@@ -94,17 +94,17 @@ def test_a_healthy_leader_that_is_deposed_after_the_heal_is_told(tmp_path: Path)
 
 def test_groups_are_only_told_where_the_cut_makes_some() -> None:
     members = MEMBERS
-    assert Hearing(members, ()).groups() == (members,)
-    assert Hearing(members, edges(members[:1], members[1:])).groups() == (members[:1], members[1:])
+    assert Reachability(members, ()).groups() == (members,)
+    assert Reachability(members, edges(members[:1], members[1:])).groups() == (members[:1], members[1:])
     one_way = [CutEdge(members[0], other) for other in members[1:]]
-    assert Hearing(members, one_way).groups() is None
-    assert not Hearing(members, one_way).can_lead(members[0])
+    assert Reachability(members, one_way).groups() is None
+    assert not Reachability(members, one_way).can_lead(members[0])
     # A bridge: demo-2 hears both sides, which do not hear each other.
-    bridge = Hearing(members, edges(members[:2], members[3:]))
+    bridge = Reachability(members, edges(members[:2], members[3:]))
     assert bridge.groups() is None
     assert [member for member in members if bridge.can_lead(member)] == list(members)
     # Edges that end at clients say nothing of the members.
-    assert Hearing(members, [CutEdge("demo-load", members[0])]).whole
+    assert Reachability(members, [CutEdge("demo-load", members[0])]).whole
 
 
 def test_a_split_brain_is_told_to_somebody_who_knows_no_redis(tmp_path: Path) -> None:

@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from faultlab.contract.run import CutEdge
 from faultlab_chaos.contract.grudges import Edge
 from faultlab_chaos.contract.wire import AnyInjection, Deafness, PartitionInjection
+from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.partition.resource import Cut, NetworkPartition
 from faultlab_operator.faults.partition.selection import Selection, select
 from faultlab_operator.faults.pods import PodAt, family, ways
 from faultlab_operator.faults.roles import Members
-from faultlab_operator.judge.reachability import Hearing
 
 OBSTACLES = frozenset({"AlreadyPartitioned", "NoCommonAddressFamily", "TooFewMembers"})
 
@@ -75,7 +75,7 @@ def _bridge(scope: Scope, selection: Selection) -> str:
 def _shape(scope: Scope, selection: Selection) -> str:
     """Who still hears whom. Of more than two groups none stands for the others: perhaps none can lead."""
     cut = (CutEdge(edge.source, edge.target) for edge in selection.edges)
-    groups = Hearing(scope.members, cut).groups() or ()
+    groups = Reachability(scope.members, cut).groups() or ()
     if len(groups) <= 2:
         if not selection.cut_off:
             return "each | some others"

@@ -15,9 +15,9 @@ from faultlab.contract.observatory import TICK_MS, Gone, LogEnds, Mark, Tick
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.http.observatory.clashes import clash_of
 from faultlab_operator.http.observatory.journal import KEPT_MS, Journal
 from faultlab_operator.http.observatory.lab_snapshot import Looker, State
+from faultlab_operator.replay.clashes import clash_of
 from faultlab_operator.replay.throughput import Pace, tick_before
 from faultlab_operator.replay.view_model import id_of, unix_ms
 from faultlab_operator.services import Services

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 
 from faultlab.contract.run import FaultRecord
+from faultlab_operator.common.formatting import duration, seconds, times, was
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.formatting import duration, seconds, times, was
 from faultlab_operator.judge.reachability import hearing_under
 from faultlab_operator.judge.story.topology import describe_links, describe_partition
 from faultlab_operator.judge.validity import history_ns

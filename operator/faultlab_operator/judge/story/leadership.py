@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from faultlab.contract.run import FaultRecord, RunEvent
+from faultlab_operator.common.formatting import counted, duration, names, seconds
+from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.formatting import counted, duration, names, seconds
 from faultlab_operator.judge.leadership import Reign, leading
-from faultlab_operator.judge.reachability import Hearing
 from faultlab_operator.systems.contract import Sentence
 
 
@@ -17,7 +17,7 @@ class Leadership:
     """One system, from the start of a fault to the start of the next."""
 
     fault: FaultRecord
-    hearing: Hearing
+    hearing: Reachability
     window: Window
     """Until the fault ends or the next one begins."""
     until_ns: int

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from faultlab.history.operations import Operation
-from faultlab_operator.judge.formatting import counted, duration, names, seconds
+from faultlab_operator.common.formatting import counted, duration, names, seconds
 from faultlab_operator.judge.leadership import Reign
 from faultlab_operator.judge.lost_writes import StaleRead
 

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import Operation
+from faultlab_operator.common.formatting import duration, names, was
 from faultlab_operator.judge.availability import Window, longest_silence
-from faultlab_operator.judge.formatting import duration, names, was
 from faultlab_operator.judge.leadership import leading, reigns
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import stale_reads

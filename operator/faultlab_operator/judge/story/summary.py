@@ -3,7 +3,7 @@
 from typing import Final
 
 from faultlab.contract.run import VerdictDocument
-from faultlab_operator.judge.formatting import names
+from faultlab_operator.common.formatting import names
 from faultlab_operator.judge.prevention import prevention_notes
 
 OUTCOMES: Final = {

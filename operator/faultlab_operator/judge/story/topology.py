@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 
 from faultlab.contract.run import CutEdge
-from faultlab_operator.judge.formatting import names, was
-from faultlab_operator.judge.reachability import Hearing
+from faultlab_operator.common.formatting import names, was
+from faultlab_operator.common.reachability import Reachability
 
 Group = tuple[str, ...]
 
@@ -20,7 +20,7 @@ def describe_links(edges: Sequence[CutEdge]) -> str:
     return f"traffic {', '.join(clauses)}"
 
 
-def describe_partition(hearing: Hearing, lasted: str) -> str:
+def describe_partition(hearing: Reachability, lasted: str) -> str:
     """A clause in the past tense. `lasted` is its duration, as in `for 5.0 s`."""
     groups = hearing.groups()
     if groups is not None and len(groups) == 2:
@@ -39,7 +39,7 @@ def describe_partition(hearing: Hearing, lasted: str) -> str:
     return f"the network dropped {describe_links(hearing.edges)} {lasted}; {rest} not affected"
 
 
-def label(hearing: Hearing) -> str:
+def label(hearing: Reachability) -> str:
     """A few words for a chart."""
     groups = hearing.groups()
     if groups is None:

@@ -4,10 +4,10 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from faultlab.contract.member import MemberEvent
+from faultlab_operator.common.times import wall_ns
 from faultlab_operator.core import Key, rfc3339
 from faultlab_operator.members import present
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.runs.times import wall_ns
 from faultlab_operator.scenario.manifests import guests, own_systems, systems_of
 from faultlab_operator.scenario.ownership import whose
 from faultlab_operator.scenario.resource import Scenario

@@ -14,7 +14,7 @@ import msgspec
 
 from faultlab.contract.load import LoadPhase, LoadStatus, LoadWindow
 from faultlab.history.events import Event, read_events, write_events
-from faultlab_operator.runs.times import NS_PER_MS, load_start_wall_ns, wall_ns
+from faultlab_operator.common.times import NS_PER_MS, load_start_wall_ns, wall_ns
 
 ONE_KERNEL_NS: Final = 20 * NS_PER_MS
 """By how much the boots of two processes' machines may seem to differ that are one: a process may be held up

@@ -9,9 +9,9 @@ from datetime import timedelta
 from typing import Final
 
 from faultlab.contract.run import FaultRecord
+from faultlab_operator.common.times import parse_time
 from faultlab_operator.judge.story.topology import describe_links
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.runs.times import parse_time
 from faultlab_operator.scenario.phases import Progress
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.spec_patches import changes_of

@@ -13,17 +13,18 @@ from typing import Final
 
 from pydantic import ValidationError
 
-from faultlab_operator.children.external_pods import is_kept
 from faultlab_operator.children.ownership import is_going
 from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.core import Key
+from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.errors import BadSpec, NotFound
 from faultlab_operator.kube.conditions import condition_is
+from faultlab_operator.kube.resources import is_ours
 from faultlab_operator.services import Services
 from faultlab_operator.systems.existing.poller import Looks
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystem, ExistingSystemStatus
-from faultlab_operator.systems.existing.selection import Guest, check_namespace, find_guests
+from faultlab_operator.systems.existing.selection import Guest, check_namespace, find_guests, is_selected
 from faultlab_operator.systems.existing.server_status import Login
 from faultlab_operator.systems.existing.status import news, observed, refused
 
@@ -110,7 +111,7 @@ class ExistingSystemReconciler:
         self._forget(key)
         for kind in SOURCES:
             for obj in await self._services.kube.list(kind, key.namespace):
-                if is_kept(obj, cache):
+                if _is_needed(obj, cache):
                     cache.put(obj)
         self._known[key] = _Known(what, Looks(self._services.http, system.spec, login))
         return self._known[key]
@@ -165,8 +166,17 @@ class ExistingSystemReconciler:
         self._services.members.forget(key)
         cache = self._services.cache
         for obj in [obj for kind in SOURCES for obj in cache.list(kind, key.namespace)]:
-            if not is_kept(obj, cache):
+            if not _is_needed(obj, cache):
                 cache.drop(obj)
+
+
+def _is_needed(obj: Object, cache: Cache) -> bool:
+    """Whether a pod or StatefulSet is the lab's own or is selected by an ExistingSystem."""
+    metadata = obj["metadata"]
+    return is_ours(obj["kind"], metadata.get("labels")) or any(
+        is_selected(manifest, obj)
+        for manifest in cache.list(ExistingSystem.kind_name, metadata.get("namespace", ""))
+    )
 
 
 async def _knock(looks: Looks, guest: Guest) -> Unsuitable | None:

@@ -33,7 +33,7 @@ def _plan(group: PaxosGroup) -> "Plan":
 
 
 def _reconciler(services: "Services") -> SystemReconciler:
-    # Imported late: it rests on rooms that rest on the table of systems.
+    # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.children.group_reconciler import GroupReconciler
 
     return GroupReconciler(services, PaxosGroup, _plan)

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def _reconciler(services: "Services") -> SystemReconciler:
-    # Imported late: it rests on rooms that rest on the table of systems.
+    # Imported late, so that the judge and the command line start without kubernetes and aiohttp.
     from faultlab_operator.systems.raft.reconciler import RaftClusterReconciler
 
     return RaftClusterReconciler(services)

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from faultlab_operator.judge.formatting import counted, duration, names, seconds
+from faultlab_operator.common.formatting import counted, duration, names, seconds
 from faultlab_operator.systems.contract import Sentence, SystemRun
 from faultlab_operator.systems.sharding.leaders import Leader, ShardHistory
 

@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from faultlab_operator.judge.formatting import counted, seconds, times
-from faultlab_operator.runs.times import NS_PER_MS
+from faultlab_operator.common.formatting import counted, seconds, times
+from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.contract import Account, Sentence, SystemRun
 from faultlab_operator.systems.sharding.failover import failovers, sentences, summary
 from faultlab_operator.systems.sharding.heat import in_words, under_load

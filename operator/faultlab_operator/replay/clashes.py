@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from faultlab.contract.locks import OVERLAP, OVERLAP_ENDED, owner_of
 from faultlab.contract.observatory import Clash, Hold, Mark
 from faultlab.history.events import Event
-from faultlab_operator.runs.times import NS_PER_MS
+from faultlab_operator.common.times import NS_PER_MS
 
 
 def clash_of(event_type: str, detail: str | None) -> Clash | None:

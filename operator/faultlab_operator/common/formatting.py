@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from faultlab_operator.runs.times import NS_PER_MS, NS_PER_S
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 
 
 def names(some: Sequence[str]) -> str:

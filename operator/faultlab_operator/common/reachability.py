@@ -1,0 +1,66 @@
+"""Who can still talk to whom under a cut: groups, and who could lead. Pure.
+
+A member can lead only if a majority of those who vote hears it and is heard by it, itself among them; so a
+cut whose edges are known tells who could be elected before anybody was.
+"""
+
+from collections.abc import Iterable, Sequence
+
+from faultlab.contract.run import CutEdge
+
+
+class Reachability:
+    """The members of one system while some edges between them are cut."""
+
+    def __init__(
+        self, members: Sequence[str], cut: Iterable[CutEdge], voters: Sequence[str] | None = None
+    ) -> None:
+        """Edges that end outside of the members (at clients) are passed over.
+
+        `voters`: whose majority it takes to decide anything; nobody where it takes none. None: all members.
+        """
+        self.members = tuple(members)
+        self.by_majority = voters is None or bool(voters)
+        self.voters = tuple(voters or members)
+        self.quorum = len(self.voters) // 2 + 1
+        known = frozenset(self.members)
+        self.edges = tuple(edge for edge in cut if {edge.source, edge.target} <= known)
+        self._deaf = {(edge.target, edge.source) for edge in self.edges}
+
+    @property
+    def whole(self) -> bool:
+        """Whether nothing is cut between the members."""
+        return not self._deaf
+
+    def unheard_by(self, member: str) -> tuple[str, ...]:
+        """Whom the member does not hear."""
+        return tuple(other for other in self.members if (member, other) in self._deaf)
+
+    def reached_by(self, member: str) -> tuple[str, ...]:
+        """The member and all with whom it can talk in both directions."""
+        return tuple(
+            other
+            for other in self.members
+            if (member, other) not in self._deaf and (other, member) not in self._deaf
+        )
+
+    def votes(self, member: str) -> int:
+        """How many voters are among those with whom the member can talk, itself included."""
+        return len(set(self.reached_by(member)) & set(self.voters))
+
+    def can_lead(self, member: str) -> bool:
+        return self.votes(member) >= self.quorum
+
+    def groups(self) -> tuple[tuple[str, ...], ...] | None:
+        """The members in groups that hear each other whole and nobody else; None where it is not so simple
+        (a bridge, a ring, a one-way cut)."""
+        found = dict.fromkeys(self.reached_by(member) for member in self.members)
+        if sum(len(group) for group in found) != len(self.members):
+            return None
+        if any(
+            len(self.unheard_by(member)) + len(group) != len(self.members)
+            for group in found
+            for member in group
+        ):
+            return None
+        return tuple(found)

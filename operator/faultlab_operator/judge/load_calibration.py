@@ -1,0 +1,68 @@
+"""Judges from the history whether the machine kept up with the load."""
+
+from collections.abc import Mapping, Sequence
+from statistics import median
+from typing import Any, Final
+
+from faultlab.history.operations import Operation
+from faultlab_operator.common.times import NS_PER_MS
+from faultlab_operator.judge.availability import Window, offered_writes_per_s
+from faultlab_operator.judge.served_ratio import share_served
+
+LATE_MS: Final = 250.0
+"""A median answer that takes longer is no answer of a healthy system: the machine is behind."""
+TOO_LATE_MS: Final = 500.0
+"""Where half of the answers take as long before any fault, an outage cannot be told from an everyday one."""
+MET: Final = 0.9
+"""The part of a rate that has to be done for it to be managed."""
+
+
+def too_slow(arrival: Mapping[str, Any], operations: Sequence[Operation], steady: Window) -> str | None:
+    """Why nothing can be told from a run on such a machine, None where something can.
+
+    In a closed loop many users make long queues by themselves; that is no sign of a slow machine.
+    """
+    late_ms = median_ms([op for op in operations if steady.holds(op.due)])
+    if arrival.get("mode") != "constantRate" or late_ms is None or late_ms < TOO_LATE_MS:
+        return None
+    return (
+        f"this machine was too slow to prove anything: before any fault half of the answers took longer than "
+        f"{late_ms:.0f} ms; use a lower arrival.operationsPerSecond, or close what else runs on it"
+    )
+
+
+def what_was_managed(
+    arrival: Mapping[str, Any], operations: Sequence[Operation], steady: Window, faults: Sequence[Window]
+) -> tuple[str, ...]:
+    """What everybody has to know who reads the run's numbers; nothing where the machine kept up.
+
+    `steady` is the last stretch before the first fault.
+    """
+    remarks = []
+    wanted = arrival.get("operationsPerSecond")
+    due = sum(1 for op in operations if steady.holds(op.due))
+    if wanted and due and due / steady.seconds < MET * wanted:
+        writes = offered_writes_per_s(operations, steady)
+        remarks.append(
+            f"This machine managed {due / steady.seconds:.0f} of the {wanted:.0f} operations/s that were "
+            f"wanted ({writes:.0f} writes/s), and was given no more."
+        )
+    undisturbed = [op for op in operations if not any(fault.holds(op.due) for fault in faults)]
+    late_ms = median_ms(undisturbed)
+    # Where a system refuses what it has no capacity for, others wait for it, on any machine.
+    if late_ms is not None and late_ms > LATE_MS and share_served(operations) is None:
+        remarks.append(
+            f"Half of the answers took longer than {late_ms:.0f} ms, even while nothing was cut off: "
+            + (
+                "this machine was slow."
+                if wanted
+                else "this machine is slow, or the load's users are too many."
+            )
+        )
+    return tuple(remarks)
+
+
+def median_ms(operations: Sequence[Operation]) -> float | None:
+    """Of the answers that were `ok`, counted from when each operation was due."""
+    latencies = [op.latency for op in operations if op.outcome == "ok" and op.latency is not None]
+    return median(latencies) / NS_PER_MS if latencies else None

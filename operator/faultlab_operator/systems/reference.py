@@ -1,0 +1,25 @@
+"""The reference by which loads, faults and scenarios name a system."""
+
+from collections.abc import Iterable
+from typing import Annotated
+
+from pydantic import Field
+
+from faultlab_operator.resources.base import Model, OneOf, SystemName
+from faultlab_operator.systems import SYSTEMS
+
+
+def kinds_of_systems() -> Iterable[str]:
+    """Returns the kind of every system that the lab knows."""
+    return SYSTEMS
+
+
+SystemKind = Annotated[str, OneOf(kinds_of_systems)]
+"""The kind of a system that the lab knows."""
+
+
+class SystemReference(Model):
+    """A system in the same namespace."""
+
+    kind: SystemKind = Field(description="The system's kind.")
+    name: SystemName = Field(description="The system's name, in this namespace.")
