@@ -7,8 +7,8 @@ from typing import Any
 from lab import Lab
 from recount import discrepancies
 
-from faultlab.history.events import read_events
 from faultlab.history.operations import pair_events
+from faultlab.history.reading import read_events
 
 
 def passes(lab: Lab, scenario: Path, folder: Path) -> dict[str, Any]:

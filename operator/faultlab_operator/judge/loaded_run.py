@@ -5,8 +5,9 @@ from functools import cached_property
 from pathlib import Path
 
 from faultlab.contract.run import RunEvent
-from faultlab.history.events import Event, HistoryError, read_events
+from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
+from faultlab.history.reading import read_events
 from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.leadership import reigns
 from faultlab_operator.judge.lost_writes import Kept, what_was_kept

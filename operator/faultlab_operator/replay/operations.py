@@ -6,8 +6,9 @@ from typing import Any
 
 from faultlab.contract.locks import owner_of
 from faultlab.contract.observatory import TICK_MS, Hold, Holds, Slice, Tick
-from faultlab.history.events import Event, read_events
+from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS
+from faultlab.history.reading import read_events
 
 _NS_PER_MS = 1_000_000
 _MAX_HANDOVERS = 24

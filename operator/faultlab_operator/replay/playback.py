@@ -26,7 +26,8 @@ from faultlab.contract.observatory import (
     Run,
 )
 from faultlab.contract.run import FaultRecord, VerdictDocument
-from faultlab.history.events import HistoryError, read_events
+from faultlab.history.events import HistoryError
+from faultlab.history.reading import read_events
 from faultlab_operator.core import Key
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.replay.clashes import clash_of, missing_ends

@@ -14,7 +14,8 @@ import pytest
 
 from faultlab.contract.load import Keys, LoadConfig
 from faultlab.contract.member import PeerAddress
-from faultlab.history.events import Event, read_events
+from faultlab.history.events import Event
+from faultlab.history.reading import read_events
 from faultlab.load.client import Client
 from faultlab.load.worker import Worker, history_path
 from faultlab_cli.doctor.programs import wheel_program

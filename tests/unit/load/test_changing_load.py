@@ -8,7 +8,7 @@ import pytest
 
 from faultlab.contract.load import Arrival, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
-from faultlab.history.events import read_events
+from faultlab.history.reading import read_events
 from faultlab.load.client import Client, Connected
 from faultlab.load.dialects.contract import Reply
 from faultlab.load.worker import Worker, history_path

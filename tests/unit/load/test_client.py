@@ -9,7 +9,8 @@ from fake_member import in_session, meta, serving
 
 from faultlab.contract.load import Keys, Mix
 from faultlab.contract.member import PeerAddress
-from faultlab.history.events import Event, read_events
+from faultlab.history.events import Event
+from faultlab.history.reading import read_events
 from faultlab.load.client import Client
 from faultlab.load.dialects.faultlab import over_tcp
 from faultlab.load.mixture import Mixture

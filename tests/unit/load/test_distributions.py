@@ -9,7 +9,8 @@ import pytest
 from test_same_operations import MEMBERS, Members
 
 from faultlab.contract.load import MOST_NEW_KEYS, Distribution, Keys, LoadConfig, Mix
-from faultlab.history.events import Event, read_events
+from faultlab.history.events import Event
+from faultlab.history.reading import read_events
 from faultlab.load import final_read
 from faultlab.load.distributions import DISTRIBUTIONS
 from faultlab.load.main import problem_of

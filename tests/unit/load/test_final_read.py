@@ -7,7 +7,7 @@ from fake_member import meta, serving, store
 
 from faultlab.contract.load import Keys, LoadConfig
 from faultlab.contract.member import PeerAddress
-from faultlab.history.events import read_events
+from faultlab.history.reading import read_events
 from faultlab.load.final_read import LIMIT_S
 from faultlab.load.worker import Worker, history_path
 

@@ -19,7 +19,7 @@ import pytest
 from fake_member import FakeMember, serving, store
 
 from faultlab.checker import check
-from faultlab.history.events import read_events
+from faultlab.history.reading import read_events
 
 LOAD = [sys.executable, "-c", "from faultlab.load.main import main; main()"]
 

@@ -10,7 +10,7 @@ from fake_member import Answer, FakeMember, meta, serving, store
 from test_client import APPEND, INCR, READ, READ_LIST, WRITE, Lab
 
 from faultlab.checker import check
-from faultlab.history.events import read_events
+from faultlab.history.reading import read_events
 from faultlab.load.client import Client
 from faultlab.load.dialects.faultlab import over_tcp
 

@@ -13,7 +13,7 @@ from fake_member import store
 
 from faultlab.contract.load import Keys, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
-from faultlab.history.events import read_events
+from faultlab.history.reading import read_events
 from faultlab.load.dialects.contract import Reply
 from faultlab.load.worker import Worker, history_path
 

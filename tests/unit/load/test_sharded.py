@@ -10,7 +10,8 @@ from fake_member import FakeMember, meta, serving
 
 from faultlab.contract.load import Keys, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
-from faultlab.history.events import Event, read_events
+from faultlab.history.events import Event
+from faultlab.history.reading import read_events
 from faultlab.load.worker import Worker, history_path
 
 OK = meta(b"+OK\r\n")

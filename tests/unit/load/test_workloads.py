@@ -9,7 +9,8 @@ from test_same_operations import MEMBERS, Members
 
 from faultlab.checker import check
 from faultlab.contract.load import Keys, LoadConfig, Mix
-from faultlab.history.events import Event, read_events
+from faultlab.history.events import Event
+from faultlab.history.reading import read_events
 from faultlab.load.dialects.contract import Reply
 from faultlab.load.mixture import Mixture
 from faultlab.load.worker import Worker, history_path

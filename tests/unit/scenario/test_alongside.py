@@ -4,7 +4,8 @@ from pathlib import Path
 from typing import Any
 
 from faultlab.contract.load import LoadStatus, LoadWindow
-from faultlab.history.events import Event, read_events, write_events
+from faultlab.history.events import Event, write_events
+from faultlab.history.reading import read_events
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, from_wall_ns, load_start_wall_ns, wall_ns
 from faultlab_operator.scenario.collection.history_merge import as_one, merge, placed
 

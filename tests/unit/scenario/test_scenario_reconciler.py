@@ -9,7 +9,7 @@ import pytest
 
 from faultlab.contract.labels import CHAOS, SCENARIO
 from faultlab.contract.run import MemberView, VerdictDocument
-from faultlab.history.events import read_events
+from faultlab.history.reading import read_events
 from faultlab_operator.errors import Unavailable
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.runs.record import read_record

@@ -1,11 +1,11 @@
-"""One line of a history, and reading and writing many of them.
+"""Defines the events of a history and writes them, one per line.
 
 The format is Jepsen's operation: `{"process": 3, "type": "invoke", "f": "read", "key": "k1",
 "value": null, "time": 123456789}`. A process has at most one open operation; after `info` it
 never appears again. `fail` means that it certainly did not happen, `info` that nobody knows.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, Literal
 
@@ -56,16 +56,6 @@ _encoder = msgspec.json.Encoder()
 def encode_event(event: Event) -> bytes:
     """One line, without its newline."""
     return _encoder.encode(event)
-
-
-def read_events(path: Path) -> Iterator[Event]:
-    """Every event of a file in order: JSON objects one a line, or another of the forms that people have.
-
-    Raises HistoryError with file and line number where something is not an event.
-    """
-    from faultlab.history.reading import HistoryReader
-
-    return iter(HistoryReader(path))
 
 
 def write_events(path: Path, events: Iterable[Event]) -> int:

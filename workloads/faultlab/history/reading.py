@@ -164,6 +164,14 @@ class HistoryReader:
             raise not_an_event(line, f'"time" is {now}, and was {before} before; write whole nanoseconds')
 
 
+def read_events(path: Path) -> Iterator[Event]:
+    """Reads a file's events in order, from JSON lines or any other supported format.
+
+    Raises HistoryError with file and line number where something is not an event.
+    """
+    return iter(HistoryReader(path))
+
+
 def _record(number: int, line: bytes, error: msgspec.DecodeError | UnicodeDecodeError) -> dict[str, Any]:
     """The JSON object on a line that is not quite as `encode_event` writes it."""
     text = line.strip().rstrip(b", \t")

@@ -10,7 +10,7 @@ import msgspec
 
 from faultlab.contract.load import LoadConfig, LoadPace, LoadWindow
 from faultlab.contract.member import PeerAddress
-from faultlab.history.events import read_events
+from faultlab.history.reading import read_events
 from faultlab.load.client import Client, Outcome
 from faultlab.load.dialects import DIALECTS
 from faultlab.load.dialects.contract import Connect

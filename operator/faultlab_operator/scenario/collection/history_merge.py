@@ -13,7 +13,8 @@ from typing import Final, NamedTuple
 import msgspec
 
 from faultlab.contract.load import LoadPhase, LoadStatus, LoadWindow
-from faultlab.history.events import Event, read_events, write_events
+from faultlab.history.events import Event, write_events
+from faultlab.history.reading import read_events
 from faultlab_operator.common.times import NS_PER_MS, load_start_wall_ns, wall_ns
 
 ONE_KERNEL_NS: Final = 20 * NS_PER_MS
