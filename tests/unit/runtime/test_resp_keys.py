@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from faultlab.raft.kv.data import key_index, listing
+from faultlab.raft.kv.data import key_index, keyspace, listing
 from faultlab.runtime.resp.acl import AccessControl
 
 from .test_resp_acl import Applied, code, logged_in, serving, user
@@ -46,7 +46,7 @@ def test_a_scan_finds_every_key_that_stays_whatever_comes_goes_or_leads(
 ) -> None:
     """Others are written and removed meanwhile, and the scan goes on at a member begun from a snapshot."""
     monkeypatch.setattr(key_index, "_STEP_KEYS", 500)
-    monkeypatch.setattr(key_index, "_SPARE_KEYS", 200)
+    monkeypatch.setattr(keyspace, "_SPARE_KEYS", 200)
     chance = random.Random(seed)
     member = Member()
     stay = {b"stays:%d" % n for n in range(3000)}
@@ -76,7 +76,7 @@ def test_a_scan_finds_every_key_that_stays_whatever_comes_goes_or_leads(
 def test_a_store_that_nobody_scans_keeps_no_index_and_one_that_is_not_scanned_any_more_drops_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(key_index, "_SPARE_KEYS", 50)
+    monkeypatch.setattr(keyspace, "_SPARE_KEYS", 50)
     member = Member()
     data = member.applied.store._data
     member.ask(b"SET", b"a", b"1")

@@ -26,7 +26,7 @@ from faultlab.runtime.peers.link import LinkTimes
 from faultlab.runtime.peers.transport import PeerTransport
 from faultlab.runtime.process import EXIT_BROKEN, end_broken, end_refused
 from faultlab.runtime.resp.acl import AccessControl
-from faultlab.runtime.resp.handler import CommandSpec, Kind, Slot
+from faultlab.runtime.resp.handler import CommandSpec
 from faultlab.runtime.resp.server import RespServer
 from faultlab.runtime.ticker import Ticker
 
@@ -50,6 +50,10 @@ class RaftMember:
     """A member from its configuration: the client port's `Handler` and the admin port's `Observed`."""
 
     commands: Mapping[str, CommandSpec] = COMMANDS
+    prepare = staticmethod(prepare)
+    prepare_transaction = staticmethod(prepare_transaction)
+    unwrap = staticmethod(unwrap)
+    confine = staticmethod(confine)
 
     def __init__(self, config: RaftConfig, member: str, listen: str, clock: Clock | None = None) -> None:
         """Raises ConfigError, IdentityRefused, or a StorageError when the data directory cannot be used."""
@@ -128,6 +132,7 @@ class RaftMember:
             on_vote=self._remove_older,
             expected_language=versions.expected,
         )
+        self.submit = self._node.submit
         self._orders = Orders(config, self._node)
         self.actions = self._orders.actions
         self.proof = None if key is None else proof_of(config.cluster, key)
@@ -167,33 +172,6 @@ class RaftMember:
         else:
             log.warning("disk still busy after %.1f s; not waiting for it", _DISK_CLOSE_S)
             self._storage.abandon()
-
-    def prepare(self, spec: CommandSpec, args: list[bytes], user: str) -> bytes | str:
-        """As `Handler.prepare`."""
-        return prepare(spec, args, user)
-
-    def unwrap(self, spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[bytes]] | str:
-        """As `Handler.unwrap`."""
-        return unwrap(spec, args)
-
-    def prepare_transaction(
-        self,
-        spec: CommandSpec,
-        args: list[bytes],
-        user: str,
-        commands: list[bytes],
-        watches: list[tuple[bytes, int]],
-    ) -> bytes | str:
-        """As `Handler.prepare_transaction`."""
-        return prepare_transaction(spec, args, user, commands, watches)
-
-    def confine(self, command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
-        """As `Handler.confine`."""
-        return confine(command, prefixes)
-
-    def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
-        """As `Handler.submit`."""
-        self._node.submit(kind, command, slot)
 
     def info(self) -> dict[str, dict[str, object]]:
         """As `Handler.info`."""

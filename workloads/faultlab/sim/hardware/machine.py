@@ -11,10 +11,10 @@ from typing import Any, Generic, Protocol, TypeVar
 
 from faultlab.contract.member import MemberEvent
 from faultlab.runtime.events import EventRing
+from faultlab.runtime.host import Peers
 from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.hardware.disk import SimDiskQueue
 from faultlab.sim.hardware.files import SimFiles
-from faultlab.sim.hardware.transport import SimPeers, Transport
 from faultlab.sim.loop import Loop
 
 
@@ -55,11 +55,31 @@ class Watch(Protocol):
     events: EventRing[MemberEvent]
 
 
+class Links(Peers, Protocol):
+    """The outgoing links of one process."""
+
+    def ensure_link(self, member: str) -> None:
+        """Adds a link to `member` unless there is one."""
+        ...
+
+
+class Connector(Protocol):
+    """Attaches new processes to the network."""
+
+    def peers_of(self, process: "Process[Any]") -> Links:
+        """Creates the links of a new process."""
+        ...
+
+
 class World(Protocol):
     """What a machine needs of the simulation."""
 
     loop: Loop
-    transport: Transport
+
+    @property
+    def transport(self) -> Connector:
+        """The transport that carries frames between processes."""
+        ...
 
     def broke(self, process: "Process[Any]", error: BaseException) -> None:
         """An exception that no process may raise, or one that ends it."""
@@ -143,7 +163,7 @@ class Process(Generic[NodeT]):
         """Other members' data, by id: the uuid under which it was first met."""
         self.met: dict[Process[Any], None] = {}
         """Processes whose handshake was accepted."""
-        self.peers = SimPeers(machine.world.transport, self)
+        self.peers = machine.world.transport.peers_of(self)
         self.disk = SimDiskQueue(
             machine.world.loop,
             machine._rng,

@@ -5,15 +5,13 @@ speaks, and silence where a connection is cut.
 """
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from faultlab.runtime.peers.frames import FIRST_CHANNEL
+from faultlab.sim.hardware.machine import Machine, Process
 from faultlab.sim.hardware.network import Channel, Network
 from faultlab.sim.loop import Loop
 from faultlab.sim.trace import Recorder
-
-if TYPE_CHECKING:
-    from faultlab.sim.hardware.machine import Machine, Process
 
 
 class Connected(Protocol):
@@ -23,7 +21,7 @@ class Connected(Protocol):
     network: Network
     recorder: Recorder
 
-    def machine_of(self, member_id: str) -> "Machine[Any]":
+    def machine_of(self, member_id: str) -> Machine[Any]:
         """The machine that a member runs on."""
         ...
 
@@ -31,7 +29,7 @@ class Connected(Protocol):
         """A member has sent something that must not arrive twice."""
         ...
 
-    def admits(self, changed: "Process[Any]") -> bool:
+    def admits(self, changed: Process[Any]) -> bool:
         """Whether this process may speak, though its id was known under other data before."""
         ...
 
@@ -41,7 +39,7 @@ class SimLink:
 
     __slots__ = ("_transport", "channel", "machine", "process", "target")
 
-    def __init__(self, transport: "Transport", process: "Process[Any]", target: str) -> None:
+    def __init__(self, transport: "Transport", process: Process[Any], target: str) -> None:
         self._transport = transport
         self.process = process
         self.target = target
@@ -71,7 +69,7 @@ class SimLink:
 class SimPeers:
     """The links of one process; `runtime/host.py`'s Peers."""
 
-    def __init__(self, transport: "Transport", process: "Process[Any]") -> None:
+    def __init__(self, transport: "Transport", process: Process[Any]) -> None:
         self._transport = transport
         self._process = process
         self.links: dict[str, SimLink] = {}
@@ -81,9 +79,9 @@ class SimPeers:
         for gone in [member for member in self.links if member not in peers]:
             del self.links[gone]
         for member in peers:
-            self.heard_from(member)
+            self.ensure_link(member)
 
-    def heard_from(self, member: str) -> None:
+    def ensure_link(self, member: str) -> None:
         """Whoever is heard can be answered."""
         if member not in self.links:
             self.links[member] = SimLink(self._transport, self._process, member)
@@ -101,7 +99,11 @@ class Transport:
         self._lost = 0
         """The last of the frames that arrive nowhere, if they are under way."""
 
-    def channel_between(self, source: "Machine[Any]", target: "Machine[Any]") -> Channel:
+    def peers_of(self, process: Process[Any]) -> SimPeers:
+        """Creates the empty set of links that a new process starts with."""
+        return SimPeers(self, process)
+
+    def channel_between(self, source: Machine[Any], target: Machine[Any]) -> Channel:
         """The network's link."""
         return self._network.channel(source.name, target.name)
 
@@ -147,19 +149,19 @@ class Transport:
         self._recorder.frame("received", sender.machine.name, link.machine.name, number, channel, b"")
         receiver.enter(receiver.node.received, sender.id, channel, payload)
 
-    def _still_connected(self, sender: "Process[Any]", receiver: "Process[Any]") -> bool:
+    def _still_connected(self, sender: Process[Any], receiver: Process[Any]) -> bool:
         """Who is connected can be answered, also once it is in no configuration that the receiver knows."""
         if sender not in receiver.met:
             return False
-        receiver.peers.heard_from(sender.id)
+        receiver.peers.ensure_link(sender.id)
         return True
 
-    def _introduced(self, sender: "Process[Any]", receiver: "Process[Any]") -> bool:
+    def _introduced(self, sender: Process[Any], receiver: Process[Any]) -> bool:
         """The handshake: an id's data under another uuid than before is refused."""
         known = receiver.known.setdefault(sender.id, sender.uuid)
         if known != sender.uuid and not self.world.admits(sender):
             return False
         receiver.met[sender] = None
-        receiver.peers.heard_from(sender.id)
+        receiver.peers.ensure_link(sender.id)
         receiver.node.learned(sender.id, sender.uuid)
         return True

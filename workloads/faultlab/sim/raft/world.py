@@ -6,29 +6,39 @@ from supervisor.py.
 """
 
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
+from typing import cast
+
+import msgspec
 
 from faultlab.contract.member import PeerAddress, RaftConfig
+from faultlab.raft.assembly import assemble
+from faultlab.raft.core.config import CoreConfig
 from faultlab.raft.core.configuration import name_of
 from faultlab.raft.errors import RaftError
-from faultlab.raft.identity import IdentityRefused, choose_identity
+from faultlab.raft.identity import Identity, IdentityRefused, choose_identity
 from faultlab.raft.kv.command_validation import needed_language
 from faultlab.raft.kv.data.table import LANGUAGE
 from faultlab.raft.node.forwarding import REQUEST_CHANNEL
+from faultlab.raft.node.host import Host
 from faultlab.raft.node.raft_node import RaftNode
 from faultlab.raft.rules import Rule
+from faultlab.raft.settings import core_config
 from faultlab.raft.storage.errors import StorageError
+from faultlab.raft.storage.log_writer import StorageSettings
+from faultlab.raft.storage.store import Storage
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hardware.machine import Machine
+from faultlab.sim.raft.checks.instrumentation import STATE_STRIDE, SimWatch, WatchedRaft, WatchedStorage
 from faultlab.sim.raft.checks.marks import MARKS
-from faultlab.sim.raft.checks.observer import Observer
+from faultlab.sim.raft.checks.observer import Observer, Seen
 from faultlab.sim.raft.checks.safety import Safety
 
 from ..loop import MS
 from ..streams import Streams
 from ..trace import Trace
 from ..world import World
-from .hosting import host
 from .options import Options
 from .process import Process
 
@@ -69,7 +79,7 @@ class SimWorld(World[RaftNode]):
         """Whether an empty disk is that of a cluster's first start."""
         self.ids: dict[str, str] = {}
         """The id that a member's settings name, of those that joined later."""
-        self.on_lost_data: Callable[[str, str], object] = _nobody_cares
+        self.on_lost_data: Callable[[str, str], object] = _ignore
         """Called with machine and id when a member must not come back under its id."""
 
     # Members.
@@ -88,7 +98,7 @@ class SimWorld(World[RaftNode]):
             return False
         process = Process(machine, identity.id, self.options.turn_ns)
         try:
-            seen = host(self, process, config, identity)
+            seen = self._assemble(process, config, identity)
         except StorageError as error:
             machine.files.release_locks()
             if not isinstance(error.__cause__, OSError):
@@ -106,6 +116,52 @@ class SimWorld(World[RaftNode]):
         self.observer.started(seen)
         self.begin_ticks(process)
         return True
+
+    def _assemble(self, process: Process, config: RaftConfig, identity: Identity) -> Seen:
+        """Builds the member as a real process does, on the machine's disk and clocks, with instrumentation.
+
+        Raises StorageError or OSError if the disk is unusable.
+        """
+        machine, options = process.machine, self.options
+        is_older = options.rollout and process.life == 1 and machine.name in options.names[::2]
+        process.language = 1 if is_older else LANGUAGE
+        rng = self.streams.stream(f"member/{machine.name}/{process.life}")
+        core, store, storage, recovered = assemble(
+            config,
+            identity,
+            machine.files,
+            rng,
+            machine.clock,
+            core_settings=core_settings(config, options, process.id, process.language),
+            log_settings=StorageSettings(options.disk.segment_bytes, 0),
+            make_core=WatchedRaft,
+            make_uuid=lambda: f"{rng.getrandbits(128):032x}",
+        )
+        assert isinstance(core, WatchedRaft)
+        if recovered.snapshot.index:
+            self.marks.reach("restarted from a snapshot")
+        if recovered.truncated_bytes:
+            self.marks.reach("restarted with a torn tail")
+        log = self.safety.started(process.id, recovered)
+        seen = Seen(process, log, core.configuration)
+        core.observer, core.seen = self.observer, seen
+        watch = SimWatch(machine.name, machine.clock, options.tick_ns / 1e9, f"{machine.name}/{process.life}")
+        watch.observer, watch.seen, watch.keeps_events = self.observer, seen, self.keep_events
+        watch.stride = STATE_STRIDE
+        process.watch = watch
+        process.uuid = recovered.uuid
+        process.known = dict(recovered.known_peers)
+        watched = cast("Storage", WatchedStorage(storage, partial(self.observer.synced, seen)))
+        process.node = RaftNode(
+            config,
+            process.id,
+            core,
+            store,
+            Host(process, machine.clock, watched, process.disk, process.peers),
+            watch,
+            lambda error: self.broke(process, error),
+        )
+        return seen
 
     def ended(self, name: str) -> None:
         """As World.ended."""
@@ -209,5 +265,23 @@ class SimWorld(World[RaftNode]):
         self.on_lost_data(name, member_id)
 
 
-def _nobody_cares(*_: str) -> None:
+def core_settings(
+    config: RaftConfig, options: Options, member_id: str, language: int = LANGUAGE
+) -> CoreConfig:
+    """As a process has them, but for the length of a tick and for sizes that a short run comes up to."""
+    return msgspec.structs.replace(
+        core_config(config, member_id),
+        election_ticks=options.election_ticks,
+        heartbeat_ticks=options.heartbeat_ticks,
+        tick_ns=options.tick_ns,
+        max_inflight_messages=options.max_inflight_messages,
+        max_inflight_bytes=options.max_inflight_messages * options.max_entries_bytes_per_message,
+        snapshot_chunk_bytes=options.snapshot_chunk_bytes,
+        max_entries_bytes_per_message=options.max_entries_bytes_per_message,
+        max_committed_per_ready=options.max_committed_per_ready,
+        language=language,
+    )
+
+
+def _ignore(*_: str) -> None:
     """Until somebody looks after the members."""

@@ -11,14 +11,11 @@ dropped, and the next scan builds another.
 
 import zlib
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
-
-from faultlab.raft.kv.data.keyspace import Keyspace, Value
+from collections.abc import Container, Iterable
 
 BUCKETS = 4096
 _STEP_KEYS = 20_000
 """Some milliseconds of work."""
-_SPARE_KEYS = 10_000
 
 
 class KeyIndex:
@@ -45,7 +42,7 @@ class KeyIndex:
         self.size += len(step)
         return not self._missing
 
-    def read(self, bucket: int, data: Mapping[bytes, Value]) -> list[bytes]:
+    def read(self, bucket: int, data: Container[bytes]) -> list[bytes]:
         """The keys of a bucket that are there, each once."""
         before = self._buckets.get(bucket)
         if not before:
@@ -54,30 +51,3 @@ class KeyIndex:
         self.size -= len(before) - len(keys)
         self._buckets[bucket] = keys
         return keys
-
-
-class IndexedKeyspace(Keyspace):
-    """A store's map once somebody has scanned it: what the base does, and new keys are noted."""
-
-    __slots__ = ()
-
-    def __setitem__(self, key: bytes, value: Value) -> None:
-        if key not in self and self.index is not None:
-            self.index.add(key)
-            if self.index.size > 2 * len(self) + _SPARE_KEYS:
-                self.index = None
-        super().__setitem__(key, value)
-
-    def update(self, pairs: Iterable[tuple[bytes, Value]]) -> None:  # type: ignore[override]
-        """As MSET calls it."""
-        for key, value in pairs:
-            self[key] = value
-
-
-def index_of(data: Keyspace) -> KeyIndex:
-    """The store's index, which may have to be built."""
-    if data.index is None:
-        data.index = KeyIndex(data)
-        # In place, as everybody holds this map; before, a write pays nothing for what nobody asks for.
-        data.__class__ = IndexedKeyspace
-    return data.index

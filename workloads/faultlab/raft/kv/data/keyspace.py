@@ -5,17 +5,15 @@ entry. Until then it is there for everybody, whatever a clock says.
 """
 
 import heapq
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from itertools import count
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TypeAlias
 
 import msgspec
 
 from faultlab.raft.kv.data.collection import Collection
+from faultlab.raft.kv.data.key_index import KeyIndex
 from faultlab.runtime.resp.encoder import error_line
-
-if TYPE_CHECKING:
-    from faultlab.raft.kv.data.key_index import KeyIndex
 
 GENERATIONS = count(1)
 """Numbers no store of this process has had: each store draws one when it begins and at each freeze."""
@@ -23,6 +21,7 @@ GENERATIONS = count(1)
 MAX_EXPIRED_AT_ONCE = 10_000
 """By one entry, some 10 ms of work; the rest goes with the next, which the leader adds while keys are due."""
 _SPARE_DEADLINES = 1000
+_SPARE_KEYS = 10_000
 
 WRONG_TYPE = error_line("WRONGTYPE Operation against a key holding the wrong kind of value")
 
@@ -113,3 +112,30 @@ class Keyspace(dict[bytes, Value]):
                 return True
             heapq.heappop(queue)
         return False
+
+
+class IndexedKeyspace(Keyspace):
+    """A store's map once somebody has scanned it: what the base does, and new keys are noted."""
+
+    __slots__ = ()
+
+    def __setitem__(self, key: bytes, value: Value) -> None:
+        if key not in self and self.index is not None:
+            self.index.add(key)
+            if self.index.size > 2 * len(self) + _SPARE_KEYS:
+                self.index = None
+        super().__setitem__(key, value)
+
+    def update(self, pairs: Iterable[tuple[bytes, Value]]) -> None:  # type: ignore[override]
+        """As MSET calls it."""
+        for key, value in pairs:
+            self[key] = value
+
+
+def index_of(data: Keyspace) -> KeyIndex:
+    """The store's index, which may have to be built."""
+    if data.index is None:
+        data.index = KeyIndex(data)
+        # In place, as everybody holds this map; before, a write pays nothing for what nobody asks for.
+        data.__class__ = IndexedKeyspace
+    return data.index

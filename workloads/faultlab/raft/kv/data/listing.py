@@ -21,8 +21,8 @@ from faultlab.raft.kv.data.instruction import (
     encode,
     parse_integer,
 )
-from faultlab.raft.kv.data.key_index import BUCKETS, index_of
-from faultlab.raft.kv.data.keyspace import Keyspace, type_name
+from faultlab.raft.kv.data.key_index import BUCKETS
+from faultlab.raft.kv.data.keyspace import Keyspace, index_of, type_name
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import CommandSpec, Kind
 
