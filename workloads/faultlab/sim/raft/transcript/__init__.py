@@ -1,0 +1,1 @@
+"""Raft transcripts: scripted runs of the real core, as in etcd/raft (docs/systems/raft-transcripts)."""
