@@ -71,12 +71,12 @@ def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = 
 
 
 def _look(directory: Path, groups: int) -> "list[WalReport]":
-    from faultlab.raft.storage.inspection import NothingHere, look, member_directories
+    from faultlab.raft.storage.inspection import NothingHere, inspect_directory, member_directories
     from faultlab.runtime.files import RealFiles
 
     files = RealFiles()
     try:
-        return [look(files, found, groups) for found in member_directories(files, directory)]
+        return [inspect_directory(files, found, groups) for found in member_directories(files, directory)]
     except NothingHere as error:
         raise CliError(str(error), EXIT_NOTHING_THERE) from error
     except OSError as error:

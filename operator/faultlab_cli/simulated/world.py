@@ -12,7 +12,7 @@ from faultlab.raft.rules import Rule, rule_named
 from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.raft.options import DiskOptions, Options
-from faultlab.sim.raft.supervisor import Caretaker
+from faultlab.sim.raft.supervisor import Supervisor
 from faultlab.sim.raft.world import SimWorld
 from faultlab.sim.streams import Streams
 from faultlab_cli.errors import CliError
@@ -78,7 +78,7 @@ class SimulatedWorld:
         self._clock = MachineClock(self.sim.loop, 1.0, 0, 0)
         for machine in self.sim.machines.values():
             machine.clock = MachineClock(self.sim.loop, 1.0, 0, 0)
-        self._caretaker = Caretaker(self.sim)
+        self._supervisor = Supervisor(self.sim)
         self._pod = load_pod_name(load_name(scenario))
         self._faults = SimulatedFaults(self.sim, self._pod, self.now)
         self._users: Users | None = None
@@ -121,7 +121,7 @@ class SimulatedWorld:
         match action:
             case ApplySystem() if not self._deployed:
                 self._deployed = True
-                self._caretaker.start()
+                self._supervisor.start()
             case ApplyLoad() if self._users is None:
                 self._start_load()
             case CreateFault(index, name):

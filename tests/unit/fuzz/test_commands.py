@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from faultlab.raft.core.messages import Entry
 from faultlab.raft.kv.commands import COMMANDS, UNSTAMPED, Op, prepare, stamp, unwrap
 from faultlab.raft.kv.store import KeyValueStore
-from faultlab.raft.node.forwarding import ForwardDesk, Forwarder
+from faultlab.raft.node.forwarding import Forwarder, ForwardReceiver
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.resp.encoder import encode
 from faultlab.runtime.resp.handler import Kind, Slot
@@ -71,7 +71,7 @@ class Desk:
 
     def __init__(self) -> None:
         self.store = KeyValueStore()
-        self.desk = ForwardDesk("demo-0", {}, self, self.submit)  # type: ignore[arg-type]
+        self.desk = ForwardReceiver("demo-0", {}, self, self.submit)  # type: ignore[arg-type]
         self.now_ms = 1000
 
     def time(self) -> float:

@@ -14,7 +14,7 @@ from faultlab.raft.assembly import assemble
 from faultlab.raft.core.messages import InstallSnapshot, decode, encode
 from faultlab.raft.identity import choose_identity
 from faultlab.raft.kv.commands import COMMANDS, prepare
-from faultlab.raft.node.events import Watch
+from faultlab.raft.node.events import EventReporter
 from faultlab.raft.node.host import Host
 from faultlab.raft.node.raft_node import RAFT_CHANNEL, RaftNode
 from faultlab.raft.settings import core_config
@@ -174,7 +174,7 @@ class Trio:
                 core,
                 store,
                 Host(self.loop, clock, storage, self.disks[name], wires),
-                Watch(name, clock, 0.01, "i"),
+                EventReporter(name, clock, 0.01, "i"),
                 on_broken=partial(self._broke, name),
             )
 

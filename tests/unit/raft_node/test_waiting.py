@@ -7,7 +7,7 @@ import pytest
 
 from faultlab.raft.core.messages import Entry
 from faultlab.raft.kv.store import KeyValueStore
-from faultlab.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, ForwardDesk, Forwarder
+from faultlab.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, Forwarder, ForwardReceiver
 from faultlab.raft.node.proposals import Proposals
 from faultlab.raft.node.waiting_reads import WaitingReads
 from faultlab.runtime.errors import ProtocolError
@@ -136,7 +136,7 @@ async def test_a_request_goes_to_the_leader_and_its_answer_comes_back() -> None:
     assert channel == REQUEST_CHANNEL
     taken: list[tuple[Kind, bytes, Slot]] = []
     links: Any = {"demo-0": to_follower}
-    desk = ForwardDesk(
+    desk = ForwardReceiver(
         "demo-1",
         links,
         asyncio.get_running_loop(),
@@ -189,7 +189,7 @@ def test_more_outstanding_than_the_bound_is_busy(monkeypatch: pytest.MonkeyPatch
 
 
 async def test_malformed_frames_of_a_peer_are_protocol_errors() -> None:
-    desk = ForwardDesk("demo-1", {}, asyncio.get_running_loop(), lambda *_: None)
+    desk = ForwardReceiver("demo-1", {}, asyncio.get_running_loop(), lambda *_: None)
     forwarder = forwarder_over(FakeLink())
     for payload in (b"", b"\xc1", b"\x01", b"\x92\x01\x91\xc4\x01\x00"):
         with pytest.raises(ProtocolError):

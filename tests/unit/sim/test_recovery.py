@@ -88,7 +88,7 @@ def test_a_member_that_hears_nobody_deposes_no_leader_while_one_of_the_guards_is
     pre_vote: bool, check_quorum: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     events: list[TraceEvent] = []
-    monkeypatch.setattr(Recovery, "_look", lambda _recovery: None)  # to the end of its time
+    monkeypatch.setattr(Recovery, "_poll", lambda _recovery: None)  # to the end of its time
     guards = {"pre_vote": pre_vote, "check_quorum": check_quorum}
     _end(monkeypatch, "deaf", of_leader=False, trace=events.append, **guards)
 

@@ -15,7 +15,7 @@ from faultlab.contract.member import EXIT_DATA
 from faultlab.raft.core.configuration import Address, Configuration, encode_configuration
 from faultlab.raft.core.messages import Entry, EntryKind, HardState, SnapshotMeta
 from faultlab.raft.storage import inspection
-from faultlab.raft.storage.inspection import look
+from faultlab.raft.storage.inspection import inspect_directory
 from faultlab.raft.storage.store import Storage, StorageSettings, open_storage
 from faultlab.runtime.files import RealFiles
 from faultlab_cli.errors import CliError
@@ -54,7 +54,7 @@ def test_the_verdict_is_what_the_next_start_does(
     for seed in range(4):
         case = make_case(kind, where, seed)
         before = case.image()
-        report = look(case.files, MEMBER_DIR)
+        report = inspect_directory(case.files, MEMBER_DIR)
         assert case.image() == before, "looking changes nothing"
         if case.refused:
             assert report.state == "damaged"
@@ -197,7 +197,7 @@ def test_a_member_that_writes_at_the_moment_is_never_called_broken(tmp_path: Pat
     writing = threading.Thread(target=work)
     writing.start()
     try:
-        states = [look(RealFiles(), tmp_path / "demo-0").state for _ in range(60)]
+        states = [inspect_directory(RealFiles(), tmp_path / "demo-0").state for _ in range(60)]
     finally:
         stop.set()
         writing.join()

@@ -34,7 +34,7 @@ def proof_of(cluster: str, key: bytes) -> str:
     return hmac.new(key, f"admin {cluster}".encode(), hashlib.sha256).hexdigest()
 
 
-class Orders:
+class AdminCommands:
     """The orders that one member takes. One that does not lead answers 409 and names who does."""
 
     def __init__(self, config: RaftConfig, node: RaftNode) -> None:

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, NoReturn
 
 from faultlab import __version__
 from faultlab.contract.member import EXIT_DATA, MemberEvent, RaftConfig, RaftStatus
-from faultlab.raft.admin_commands import Orders, proof_of
+from faultlab.raft.admin_commands import AdminCommands, proof_of
 from faultlab.raft.kv.commands import COMMANDS, confine, prepare, prepare_transaction, unwrap
 from faultlab.raft.kv.data.table import LANGUAGE
-from faultlab.raft.node.events import Watch
+from faultlab.raft.node.events import EventReporter
 from faultlab.raft.node.host import Host
 from faultlab.raft.node.raft_node import RaftNode
 from faultlab.runtime.clock import Clock, SystemClock
@@ -86,13 +86,13 @@ class RaftMember:
             )
         core, store, self._storage, recovered = assemble(config, identity, self._files, rng, self._clock)
         self._replay_until = recovered.hard_state.commit
-        self._watch = Watch(member, self._clock, tick_s(config), secrets.token_hex(8))
-        self.incarnation, self.events = self._watch.incarnation, self._watch.events
+        self._reporter = EventReporter(member, self._clock, tick_s(config), secrets.token_hex(8))
+        self.incarnation, self.events = self._reporter.incarnation, self._reporter.events
         detail = (
             f"log of {len(recovered.entries)} entries behind a snapshot of {recovered.snapshot.index},"
             f" term {recovered.hard_state.term}"
         )
-        self._watch.started(recovered.hard_state.term, detail)
+        self._reporter.started(recovered.hard_state.term, detail)
         log.info("recovered a %s", detail)
         if config.break_rule is not None:
             log.warning("breakRule %s: this member is broken on purpose", config.break_rule)
@@ -127,14 +127,14 @@ class RaftMember:
             core,
             store,
             Host(asyncio.get_running_loop(), self._clock, self._storage, self._disk, self._transport),
-            self._watch,
+            self._reporter,
             on_broken=_exit_broken,
             on_vote=self._remove_older,
             expected_language=versions.expected,
         )
         self.submit = self._node.submit
-        self._orders = Orders(config, self._node)
-        self.actions = self._orders.actions
+        self._admin_commands = AdminCommands(config, self._node)
+        self.actions = self._admin_commands.actions
         self.proof = None if key is None else proof_of(config.cluster, key)
         self._resp = RespServer(self, software="faultlab-raft", version=__version__, access=access)
         self._ticker = Ticker(tick_s(config), TICKS_PER_HEARTBEAT, self._node.ticks)
@@ -156,7 +156,7 @@ class RaftMember:
 
     async def hand_over(self) -> None:
         """Gives the leadership away, if it is here, before `stop`: within an election timeout and a half."""
-        await self._orders.hand_over()
+        await self._admin_commands.hand_over()
 
     async def stop(self) -> None:
         """Answers whoever waits, closes the ports, and syncs the log."""

@@ -10,7 +10,7 @@ from faultlab.contract.sharding import Handover
 from faultlab.raft.core.messages import SnapshotMeta
 from faultlab.raft.core.ready import CoreEvent
 from faultlab.raft.kv.store import KeyValueStore
-from faultlab.raft.node.events import MAX_STRIDE, Watch
+from faultlab.raft.node.events import MAX_STRIDE, EventReporter
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.events import EventRing
 
@@ -64,14 +64,14 @@ def tell_handover(
     teller.tell("Took" if owned else "Gave", message, "detail", index=move, detail=detail)
 
 
-def directory_watch(teller: Teller, tick_s: float) -> Watch:
+def directory_watch(teller: Teller, tick_s: float) -> EventReporter:
     """The directory is what leads a store: of it all is told that a RaftCluster tells of itself."""
-    watch = Watch(teller.node, teller.clock, tick_s, teller.incarnation)
+    watch = EventReporter(teller.node, teller.clock, tick_s, teller.incarnation)
     watch.events = teller.events
     return watch
 
 
-class GroupWatch(Watch):
+class GroupWatch(EventReporter):
     """Of a shard's group nearly nothing: there are many, and each elects leaders."""
 
     def __init__(self, teller: Teller, tick_s: float, group: GroupId) -> None:
@@ -83,7 +83,7 @@ class GroupWatch(Watch):
         self._teller = teller
 
     def core(self, event: CoreEvent) -> None:
-        """As Watch.core."""
+        """As EventReporter.core."""
         if event.type == "LeaderElected":
             self._teller.tell("ShardLed", f"leads {self.shard}", "detail", event.term, detail=self.shard)
         elif event.type == "InvariantViolated":
@@ -91,7 +91,7 @@ class GroupWatch(Watch):
             self._teller.tell(event.type, message, "alarm", event.term, detail=event.detail)
 
     def checkpoint(self, store: KeyValueStore) -> None:
-        """As Watch.checkpoint."""
+        """As EventReporter.checkpoint."""
 
     def snapshot_taken(self, meta: SnapshotMeta, detail: str) -> None:
-        """As Watch.snapshot_taken."""
+        """As EventReporter.snapshot_taken."""

@@ -91,9 +91,9 @@ def _messages(
         if event.member not in lane_of or event.other not in lane_of:
             continue
         common = [lane_of[event.member], lane_of[event.other], event.at_ns]
-        said = [speech.frame(event), int(speech.is_routine(event))]
+        label = [speech.frame(event), int(speech.is_routine(event))]
         known = [(fate.at_ns, int(fate.kind == "dropped")) for fate in fates.get(number, [])]
-        drawn += [[*common, at_ns, *said, fate] for at_ns, fate in known or [(end, 2)]]
+        drawn += [[*common, at_ns, *label, fate] for at_ns, fate in known or [(end, 2)]]
     return drawn, len(sent) - len(kept)
 
 

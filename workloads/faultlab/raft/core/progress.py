@@ -25,9 +25,9 @@ class Progress:
         "_round_began",
         "_round_end",
         "caught_up",
-        "heard",
         "inquire",
         "language",
+        "last_contact",
         "match",
         "next",
         "node",
@@ -55,7 +55,7 @@ class Progress:
         """Nudged since the last regular heartbeat."""
         self.round = 0
         """The latest heartbeat that the follower has answered."""
-        self.heard = now
+        self.last_contact = now
         """The leader's tick at which the follower was last heard."""
         self.language: int | None = None
         """The version of the log's commands that it knows, once it has said so."""
@@ -150,7 +150,7 @@ class Progress:
 
     def is_recent(self, now: int, config: CoreConfig) -> bool:
         """Whether the follower was heard within an election timeout, and gets entries as they come."""
-        return not self.probing and now - self.heard < config.election_ticks
+        return not self.probing and now - self.last_contact < config.election_ticks
 
     def snapshot(self, learner: bool = False) -> PeerProgress:
         """For the status document."""

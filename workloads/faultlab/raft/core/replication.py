@@ -94,8 +94,8 @@ class Leadership:
         config = self._state.config
         self._now += 1
         if config.check_quorum:
-            heard = self._state.quorum.reached(self._heard_of)
-            if self._now - heard >= config.election_ticks:
+            last_contact = self._state.quorum.reached(self._last_contact_of)
+            if self._now - last_contact >= config.election_ticks:
                 return False
         if self._transfer.tick(self._now):
             self._dirty = True
@@ -178,7 +178,8 @@ class Leadership:
         this leader, or was not heard within an election timeout."""
         now, limit = self._now, self._state.config.election_ticks
         return {
-            node: peer.language if now - peer.heard < limit else None for node, peer in self.peers.items()
+            node: peer.language if now - peer.last_contact < limit else None
+            for node, peer in self.peers.items()
         }
 
     def take(self, message: FollowerMessage) -> None:
@@ -186,7 +187,7 @@ class Leadership:
         peer = self.peers.get(message.sender)
         if peer is None:
             return
-        peer.heard = self._now
+        peer.last_contact = self._now
         if type(message) is AppendResponse:
             self._take_append_response(peer, message)
         elif type(message) is HeartbeatResponse:
@@ -278,7 +279,7 @@ class Leadership:
                 self._reads.start(self._beats, self._log.commit)
                 self._answer(self._beats)
             else:
-                self._beat(self._who_answers())
+                self._beat(self._latest_responders())
                 self._reads.start(self._beats, self._log.commit)
                 self._confirm()
 
@@ -341,7 +342,7 @@ class Leadership:
     def _answer(self, number: int) -> None:
         reads.answer(self._state, self._reads.confirm(number), self._reads.index)
 
-    def _who_answers(self) -> Collection[Progress]:
+    def _latest_responders(self) -> Collection[Progress]:
         """As many as a read round needs besides this leader: those who answered last.
 
         Should one be silent, the next regular heartbeat, which goes to all, confirms the round, and who
@@ -424,6 +425,6 @@ class Leadership:
         peer = self.peers.get(node)
         return self._beats if peer is None else peer.round
 
-    def _heard_of(self, node: NodeId) -> int:
+    def _last_contact_of(self, node: NodeId) -> int:
         peer = self.peers.get(node)
-        return self._now if peer is None else peer.heard
+        return self._now if peer is None else peer.last_contact

@@ -44,7 +44,7 @@ class Transfer:
         self.to = to
         self._asked = False
         self._deadline = now + state.config.election_ticks
-        self._tell("begun")
+        self._emit("begun")
 
     def check(self) -> None:
         """Raises Busy while a hand-over is under way."""
@@ -55,14 +55,14 @@ class Transfer:
         """Gives up what has taken an election timeout; whether it did."""
         if self.to is None or now < self._deadline:
             return False
-        self._tell("given up")
+        self._emit("given up")
         self.to = None
         return True
 
     def cancel_unless_voter(self) -> None:
         """The voters have changed; the target may be none any more."""
         if self.to is not None and self.to not in self._state.configuration.voters:
-            self._tell("given up")
+            self._emit("given up")
             self.to = None
 
     def advance(self, peers: Mapping[NodeId, Progress]) -> bool:
@@ -92,7 +92,7 @@ class Transfer:
             self._rest_until = now + REST_IN_ELECTION_TIMEOUTS * state.config.election_ticks
         return target
 
-    def _tell(self, what: str) -> None:
+    def _emit(self, what: str) -> None:
         state = self._state
         state.events.append(
             CoreEvent(type="LeadershipTransfer", term=state.term, leader=self.to, detail=what)

@@ -37,7 +37,7 @@ def is_read(command: bytes) -> bool:
     """
     decoder = _COMMON.get(command[:2])
     if decoder is None:
-        return _vet(stamp(command, UNSTAMPED), _OPS) in _READS
+        return _validate(stamp(command, UNSTAMPED), _OPS) in _READS
     try:
         decoder.decode(command)
     except msgspec.MsgspecError as error:
@@ -56,7 +56,7 @@ def needed_language(command: bytes) -> int:
     return _SINCE[op]
 
 
-def _vet(command: bytes, ops: frozenset[int]) -> int:
+def _validate(command: bytes, ops: frozenset[int]) -> int:
     """The op of a command as it is prepared, one of `ops`; raises ValueError."""
     try:
         args = _decode(command)
@@ -81,7 +81,7 @@ def _session_close(args: list[Any]) -> bool:
 def _req(args: list[Any]) -> bool:
     if not are_integers(args[:2], 1, INT64_MAX) or not _by_user(args[3:]) or type(args[2]) is not bytes:
         return False
-    return bool(_vet(args[2], _IN_REQ))
+    return bool(_validate(args[2], _IN_REQ))
 
 
 def _by_user(args: list[Any]) -> bool:
@@ -103,7 +103,7 @@ def _exec(args: list[Any]) -> bool:
         len(keys) == len(indexes)
         and (not keys or are_keys(keys))
         and are_integers(indexes, 1, INT64_MAX)
-        and all(type(command) is bytes and _vet(command, _IN_EXEC) for command in commands)
+        and all(type(command) is bytes and _validate(command, _IN_EXEC) for command in commands)
     )
 
 

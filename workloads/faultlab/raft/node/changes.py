@@ -18,7 +18,7 @@ from faultlab.raft.node.membership import (
     choose_successor,
     next_step,
 )
-from faultlab.raft.node.version_gate import Gate
+from faultlab.raft.node.version_gate import VersionGate
 
 
 class Changes:
@@ -32,7 +32,7 @@ class Changes:
         is_reachable: Callable[[NodeId], bool],
         wake: Callable[[], None],
         time: Callable[[], float],
-        gate: Gate,
+        gate: VersionGate,
     ) -> None:
         """`is_reachable(id)`: there is a connection to it. `wake()`: the core was asked for something.
         `time()`: in seconds, never going back."""

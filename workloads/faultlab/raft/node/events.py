@@ -40,7 +40,7 @@ _WORDS_OF_A_LEADER: Final[dict[str, tuple[Weight, str]]] = {
 """The same where it ends the member's own time in office."""
 
 
-class Watch:
+class EventReporter:
     """Turns what happens into `MemberEvent`s.
 
     `Applied` checkpoints are told at indexes that are multiples of a stride, never by time, so that
@@ -98,8 +98,8 @@ class Watch:
             self.stride = max(self.stride // 2, MIN_STRIDE)
 
     def _add(self, kind: str, term: int, words: tuple[Weight, str] | None = None, **fields: Any) -> None:
-        weight, said = words or _WORDS[kind]
-        message = f"{self._member} {said.format(term=term, **fields)}"
+        weight, template = words or _WORDS[kind]
+        message = f"{self._member} {template.format(term=term, **fields)}"
         detail = fields.get("detail")
         self.events.add(
             MemberEvent(

@@ -128,7 +128,7 @@ class _RemoteSlot:
 
     __slots__ = ("_desk", "_peer", "_request_id")
 
-    def __init__(self, desk: "ForwardDesk", peer: str, request_id: int) -> None:
+    def __init__(self, desk: "ForwardReceiver", peer: str, request_id: int) -> None:
         self._desk = desk
         self._peer = peer
         self._request_id = request_id
@@ -141,7 +141,7 @@ def _kind_of(command: bytes) -> Kind:
     return Kind.READ if is_read(command) else Kind.WRITE
 
 
-class ForwardDesk:
+class ForwardReceiver:
     """The leader's side."""
 
     def __init__(

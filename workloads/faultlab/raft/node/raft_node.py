@@ -31,13 +31,13 @@ from faultlab.raft.errors import MalformedMessage
 from faultlab.raft.kv.commands import stamp
 from faultlab.raft.kv.store import KeyValueStore
 from faultlab.raft.node.changes import Changes
-from faultlab.raft.node.events import Watch, describe
-from faultlab.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, ForwardDesk, Forwarder
+from faultlab.raft.node.events import EventReporter, describe
+from faultlab.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, Forwarder, ForwardReceiver
 from faultlab.raft.node.host import Host
 from faultlab.raft.node.proposals import Proposals
 from faultlab.raft.node.requests import Requests
 from faultlab.raft.node.snapshotting import Snapshotting
-from faultlab.raft.node.version_gate import Gate
+from faultlab.raft.node.version_gate import VersionGate
 from faultlab.raft.node.waiting_reads import WaitingReads
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.resp.handler import Kind, Slot
@@ -68,13 +68,13 @@ class RaftNode:
         core: Raft,
         store: KeyValueStore,
         host: Host,
-        watch: Watch,
+        reporter: EventReporter,
         on_broken: Callable[[BaseException], None],
         on_vote: Callable[[], None] | None = None,
         expected_language: Callable[[NodeId], int] = lambda _peer: 0,
     ) -> None:
         """`store` holds the state of the snapshot that `core` begins with. `on_vote()`: a configuration is
-        committed in which this member votes. `expected_language`: see `Gate`."""
+        committed in which this member votes. `expected_language`: see `VersionGate`."""
         self.core = core
         self.store = store
         member = name_of(member_id)
@@ -84,13 +84,13 @@ class RaftNode:
         self._scheduler, self._storage, self._disk = host.scheduler, host.storage, host.disk
         self._peers, self._links = host.peers, host.peers.links
         self._wall_ms = host.clock.wall_ms
-        self._watch = watch
+        self._reporter = reporter
         self._on_broken = on_broken
         self._on_vote = on_vote
         self.proposals = Proposals(member)
         self.reads = WaitingReads(member, store)
         self.forwarder = Forwarder(self._links, host.clock.monotonic_ns())
-        self.gate = Gate(core, store, expected_language)
+        self.gate = VersionGate(core, store, expected_language)
         self.requests = Requests(
             config,
             core,
@@ -107,7 +107,7 @@ class RaftNode:
             config, core, member_id, self._is_reachable, self.wake, host.scheduler.time, self.gate
         )
         self.snapshots = Snapshotting(config, core, store, host, self._send_part, self._taken, self._broken)
-        self._desk = ForwardDesk(member, self._links, host.scheduler, self._submit_forwarded)
+        self._desk = ForwardReceiver(member, self._links, host.scheduler, self._submit_forwarded)
         self._unbroken = _Unbroken(self._broken)
         self._shares_log = host.shares_log
         self._scheduled = False
@@ -176,8 +176,8 @@ class RaftNode:
             self.proposals.expire(now_s)
             self.reads.expire(now_s)
             self.forwarder.expire(now_s)
-            self._look_for_vote()
-            self.gate.look()
+            self._check_voter_status()
+            self.gate.poll()
         if not self._scheduled:
             self._turn()
 
@@ -288,7 +288,7 @@ class RaftNode:
         if ready.after_persist:
             self._send_after_sync(ready.after_persist)
         for event in ready.events:
-            self._tell(event)
+            self._emit(event)
         if ready.committed:
             self._apply(ready.committed)
         for context, index in ready.read_states:
@@ -296,9 +296,9 @@ class RaftNode:
         for context in ready.lost_reads:
             self.reads.lost(context)
 
-    def _tell(self, event: CoreEvent) -> None:
+    def _emit(self, event: CoreEvent) -> None:
         log.info("%s", describe(event))
-        self._watch.core(event)
+        self._reporter.core(event)
         if event.type == "ConfigurationChanged":
             self._follow_configuration()
 
@@ -318,7 +318,7 @@ class RaftNode:
         link = self._links.get(peer)
         return link is not None and link.connected
 
-    def _look_for_vote(self) -> None:
+    def _check_voter_status(self) -> None:
         """Tells once that this member votes for good."""
         core = self.core
         if (
@@ -332,11 +332,11 @@ class RaftNode:
     def _apply(self, entries: list[Entry]) -> None:
         if self.snapshots.holds(entries):
             return  # until the state machine has been loaded
-        store, applied, watch = self.store, self.proposals.applied, self._watch
+        store, applied, reporter = self.store, self.proposals.applied, self._reporter
         for entry in entries:
             applied(entry.index, entry.term, store.apply(entry))
-            if entry.index % watch.stride == 0:
-                watch.checkpoint(store)
+            if entry.index % reporter.stride == 0:
+                reporter.checkpoint(store)
 
     def _send_after_sync(self, messages: list[Message]) -> None:
         # The guard that ackBeforeSync switches off: is what they acknowledge on disk?
@@ -380,7 +380,7 @@ class RaftNode:
     def _taken(self, meta: SnapshotMeta, took_s: float) -> None:
         detail = f"{meta.size} bytes in {took_s * 1000:.0f} ms"
         log.info("SnapshotTaken index=%d %s", meta.index, detail)
-        self._watch.snapshot_taken(meta, detail)
+        self._reporter.snapshot_taken(meta, detail)
 
     def _send(self, messages: list[Message]) -> None:
         """Entries one message a frame, behind other bulk; all else together, ahead of it."""

@@ -19,7 +19,7 @@ from faultlab.raft.node.expiry import Deadlines
 from faultlab.raft.node.forwarding import Forwarder, Request
 from faultlab.raft.node.host import Scheduler
 from faultlab.raft.node.proposals import MAX_PROPOSALS, Proposals
-from faultlab.raft.node.version_gate import Gate
+from faultlab.raft.node.version_gate import VersionGate
 from faultlab.raft.node.waiting_reads import MAX_WAITING_READS, WaitingReads
 from faultlab.runtime.resp.encoder import error_line
 from faultlab.runtime.resp.handler import Kind, Slot
@@ -54,7 +54,7 @@ class Requests:
         proposals: Proposals,
         reads: WaitingReads,
         forwarder: Forwarder,
-        gate: Gate,
+        gate: VersionGate,
         store: KeyValueStore,
         no_room: Callable[[], str | None],
     ) -> None:

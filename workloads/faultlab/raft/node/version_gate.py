@@ -24,7 +24,7 @@ from faultlab.runtime.resp.encoder import error_line
 log = logging.getLogger("faultlab.raft")
 
 
-class Gate:
+class VersionGate:
     """Of one member."""
 
     def __init__(self, core: Raft, store: KeyValueStore, expected: Callable[[NodeId], int]) -> None:
@@ -79,7 +79,7 @@ class Gate:
         known = self._core.languages
         return frozenset(m for m, language in known.items() if language is not None and language < needed)
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """To be called now and then: warns of each member that is outdated, once."""
         outdated = self.outdated
         for member in sorted(outdated - self._warned):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from faultlab.runtime.files import RealFiles
 
-from .inspection import NothingHere, look, member_directories
+from .inspection import NothingHere, inspect_directory, member_directories
 
 
 def main(arguments: list[str]) -> None:
@@ -18,7 +18,7 @@ def main(arguments: list[str]) -> None:
     files = RealFiles()
     try:
         for directory in member_directories(files, Path(arguments[0])):
-            print(f"{directory}: {''.join(look(files, directory).verdict())}")
+            print(f"{directory}: {''.join(inspect_directory(files, directory).verdict())}")
     except (NothingHere, OSError) as error:
         sys.exit(str(error))
 

@@ -24,7 +24,7 @@ from .snapshots import read_meta, verify
 
 State: TypeAlias = Literal["ok", "torn", "damaged"]
 
-LOOKS = 4
+MAX_ATTEMPTS = 4
 PAUSE_S = 0.15
 """Longer than a sync takes; a member that runs is done with a group by then."""
 
@@ -140,24 +140,24 @@ def member_directories(files: FileSystem, directory: Path) -> list[Path]:
     )
 
 
-def look(files: FileSystem, member_dir: Path, last_groups: int = 0) -> WalReport:
-    """What is in one id's directory. A member that runs is looked at up to LOOKS times."""
-    report = _look_once(files, member_dir, last_groups)
-    for _ in range(LOOKS - 1):
+def inspect_directory(files: FileSystem, member_dir: Path, last_groups: int = 0) -> WalReport:
+    """What is in one id's directory. A member that runs is looked at up to MAX_ATTEMPTS times."""
+    report = _inspect_once(files, member_dir, last_groups)
+    for _ in range(MAX_ATTEMPTS - 1):
         if report.state == "ok":
             break
         time.sleep(PAUSE_S)
-        before, report = report, _look_once(files, member_dir, last_groups)
+        before, report = report, _inspect_once(files, member_dir, last_groups)
         if (before.file, before.offset, before.what) == (report.file, report.offset, report.what):
             break
     return report
 
 
-def _look_once(files: FileSystem, member_dir: Path, last_groups: int) -> WalReport:
+def _inspect_once(files: FileSystem, member_dir: Path, last_groups: int) -> WalReport:
     report = WalReport(str(member_dir), "ok", "", None, None, "take all of it")
     try:
-        snapshot = _look_at_snapshots(files, member_dir, report)
-        _look_at_log(files, member_dir, report, snapshot, last_groups)
+        snapshot = _inspect_snapshots(files, member_dir, report)
+        _inspect_log(files, member_dir, report, snapshot, last_groups)
     except DamagedLog as error:
         _blame(report, "damaged", error.what, error.path, error.offset)
     except (ForeignLog, FileNotFoundError) as error:
@@ -165,7 +165,7 @@ def _look_once(files: FileSystem, member_dir: Path, last_groups: int) -> WalRepo
     return report
 
 
-def _look_at_snapshots(files: FileSystem, member_dir: Path, report: WalReport) -> SnapshotMeta | None:
+def _inspect_snapshots(files: FileSystem, member_dir: Path, report: WalReport) -> SnapshotMeta | None:
     latest: SnapshotMeta | None = None
     damaged: DamagedLog | None = None
     for (index, term), path in snapshots_in(files, member_dir).items():
@@ -183,7 +183,7 @@ def _look_at_snapshots(files: FileSystem, member_dir: Path, report: WalReport) -
     return latest
 
 
-def _look_at_log(
+def _inspect_log(
     files: FileSystem, member_dir: Path, report: WalReport, snapshot: SnapshotMeta | None, last_groups: int
 ) -> None:
     segments = segments_in(files, member_dir)

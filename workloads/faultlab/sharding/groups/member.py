@@ -11,7 +11,7 @@ from faultlab.raft.core.config import CoreConfig
 from faultlab.raft.core.configuration import id_at, name_of
 from faultlab.raft.core.raft import Raft
 from faultlab.raft.kv.store import KeyValueStore
-from faultlab.raft.node.events import Watch
+from faultlab.raft.node.events import EventReporter
 from faultlab.raft.node.host import Host
 from faultlab.raft.node.raft_node import RaftNode
 from faultlab.raft.settings import core_config
@@ -44,7 +44,7 @@ class Shared(NamedTuple):
 class GroupMember:
     """A member that runs."""
 
-    def __init__(self, group: GroupId, shared: Shared, store: KeyValueStore, watch: Watch) -> None:
+    def __init__(self, group: GroupId, shared: Shared, store: KeyValueStore, watch: EventReporter) -> None:
         """Of a group that the node's log has. Raises StorageError, or BadState."""
         self.group = group
         self.store = store

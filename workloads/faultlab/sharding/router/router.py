@@ -12,7 +12,7 @@ What concerns several shards is cut into such requests first (scatter_gather.py)
 
 from collections.abc import Callable, Mapping
 
-from faultlab.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, ForwardDesk, Forwarder
+from faultlab.raft.node.forwarding import ANSWER_CHANNEL, REQUEST_CHANNEL, Forwarder, ForwardReceiver
 from faultlab.runtime.errors import ProtocolError
 from faultlab.runtime.host import Link, Timer
 from faultlab.runtime.resp.encoder import Result
@@ -122,7 +122,7 @@ class Router:
         self._timer = timer
         self._serve = serve
         self._forwarder = Forwarder(links, after_id)
-        self._desk = ForwardDesk(node, links, timer, self._requested, kind_of)
+        self._desk = ForwardReceiver(node, links, timer, self._requested, kind_of)
         self._leaders: dict[GroupId, str] = {}
         """Who leads groups that have no member here, as others have said."""
         self._refreshing: set[GroupId] = set()

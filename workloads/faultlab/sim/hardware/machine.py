@@ -49,7 +49,7 @@ class Node(Protocol):
 NodeT = TypeVar("NodeT", bound=Node)
 
 
-class Watch(Protocol):
+class EventSource(Protocol):
     """What a member tells the lab."""
 
     events: EventRing[MemberEvent]
@@ -174,7 +174,7 @@ class Process(Generic[NodeT]):
             lambda error: machine.world.broke(self, error),
         )
         self.node: NodeT
-        self.watch: Watch
+        self.watch: EventSource
         self._turn_ns = turn_ns
         self._soon: deque[tuple[Callable[..., object], tuple[Any, ...]]] = deque()
         self._turn_planned = False

@@ -13,21 +13,21 @@ Draw = Callable[[Random, int], list[bytes]]
 """The arguments of the next request, the command's name first; the number counts requests."""
 
 _PATIENCE = 250_000_000
-"""Nanoseconds: whoever has heard nothing by then asks for something else, of somebody else."""
+"""Nanoseconds after which a client without a reply sends another request to another member."""
 
 
 class Answer:
     """One request: the Slot in which its answer arrives."""
 
-    def __init__(self, crowd: "Crowd", client: int, args: list[bytes], heard: str) -> None:
-        self._crowd, self.client, self.args, self.heard = crowd, client, args, heard
+    def __init__(self, crowd: "Crowd", client: int, args: list[bytes], member: str) -> None:
+        self._crowd, self.client, self.args, self.member = crowd, client, args, member
         self.open = True
         self.remembered = crowd.world.observer.asked()
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """As Slot.resolve: the answer sets out to the client."""
         del member, term
-        delay_ns = self._crowd.world.network.delay_ns(self.heard, "clients")
+        delay_ns = self._crowd.world.network.delay_ns(self.member, "clients")
         self._crowd.world.loop.after(delay_ns, self._crowd.answered, self, result)
 
 
@@ -53,7 +53,7 @@ class Crowd:
         """A client hears."""
         if not isinstance(result, str):
             # Also one that comes too late to be read binds whoever has given it.
-            self.world.observer.answered(answer.heard, answer.args, result, answer.remembered)
+            self.world.observer.answered(answer.member, answer.args, result, answer.remembered)
             self.answers += 1
         if answer.open:
             self.world.recorder.note("complete", number=answer.client, text=_shown(result))
@@ -73,7 +73,7 @@ class Crowd:
         self.world.loop.after(_PATIENCE, self._give_up, answer)
 
     def _arrive(self, answer: Answer) -> None:
-        process = self.world.machines[answer.heard].process
+        process = self.world.machines[answer.member].process
         if process is not None:
             process.enter(process.node.submit, Kind.WRITE, encode_request(answer.args), answer)
 

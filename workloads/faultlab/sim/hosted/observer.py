@@ -63,8 +63,8 @@ class Watched:
 def in_words(message: Any) -> str:
     """A message by its kind and fields: `Promise ballot 3 proposer-1, accepted none, value 'x'`."""
     fields = list(msgspec.structs.asdict(message).items())[2:]  # but for sender and receiver
-    said = ", ".join(f"{name} {_plain(value)}" for name, value in fields)
-    return f"{type(message).__name__} {said}".strip()
+    details = ", ".join(f"{name} {_plain(value)}" for name, value in fields)
+    return f"{type(message).__name__} {details}".strip()
 
 
 def _plain(value: Any) -> str:

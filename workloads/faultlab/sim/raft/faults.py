@@ -5,7 +5,7 @@ from typing import Any, ClassVar
 
 from faultlab.raft.core.configuration import Configuration
 from faultlab.raft.errors import RaftError
-from faultlab.sim.raft.supervisor import Caretaker
+from faultlab.sim.raft.supervisor import Supervisor
 
 from ..action import Action
 from ..faults import Faults, Undo, nothing
@@ -20,9 +20,9 @@ class RaftFaults(Faults):
 
     _world: SimWorld
 
-    def __init__(self, world: SimWorld, caretaker: Caretaker, crowd: Crowd, plan: Iterable[Action]) -> None:
+    def __init__(self, world: SimWorld, supervisor: Supervisor, crowd: Crowd, plan: Iterable[Action]) -> None:
         super().__init__(world, plan)
-        self._caretaker = caretaker
+        self._supervisor = supervisor
         self._crowd = crowd
 
     def pause(self, _action: Action, name: str) -> Undo | None:
@@ -49,26 +49,26 @@ class RaftFaults(Faults):
         """What was synced is not there any more, or not what it was; found at the next start."""
         machine = self._world.machines[name]
         process = machine.process
-        if process is None or not self._caretaker.may_lose([name]):
+        if process is None or not self._supervisor.may_lose([name]):
             return None
         member_id = process.id
         undo = self.stop(action, name, power=False)
         if damage_disk(
             machine.files, DATA_DIR / member_id, action.detail, action.amount, self._world.streams.disk
         ):
-            self._caretaker.damage(member_id)
+            self._supervisor.damage(member_id)
         return undo
 
     def wipe(self, action: Action, name: str) -> Undo | None:
         """A machine comes back with an empty disk."""
         machine = self._world.machines[name]
         process = machine.process
-        if process is None or not self._caretaker.may_lose([name]):
+        if process is None or not self._supervisor.may_lose([name]):
             return None
         member_id = process.id
         undo = self.stop(action, name, power=True)
         machine.files.wipe()
-        self._caretaker.damage(member_id)
+        self._supervisor.damage(member_id)
         return undo
 
     def transfer(self, action: Action, name: str) -> Undo | None:
@@ -81,16 +81,16 @@ class RaftFaults(Faults):
 
     def members(self, action: Action, name: str) -> Undo | None:
         """Other voters are wanted."""
-        if self._caretaker.damaged_in_use():
+        if self._supervisor.damaged_in_use():
             return None
         if action.detail:
             return self._order_at_once(action, name)
-        self._caretaker.want(action.voters)
+        self._supervisor.want(action.voters)
         return nothing
 
     def _order_at_once(self, action: Action, name: str) -> Undo | None:
         process = self._world.machines[name].process
-        if process is None or not self._caretaker.reached:
+        if process is None or not self._supervisor.reached:
             return None
 
         def order(others: int) -> None:

@@ -7,7 +7,7 @@ trouble (trouble.py) until the run is over. Within a bound of virtual time clien
 the core's members have to know everything that was committed before.
 """
 
-from faultlab.sim.raft.supervisor import Caretaker
+from faultlab.sim.raft.supervisor import Supervisor
 
 from .clients import Crowd
 from .process import Process
@@ -21,9 +21,9 @@ PROGRESS_OPERATIONS = 10
 class Recovery:
     """Of one run, after its faults were taken back."""
 
-    def __init__(self, world: SimWorld, caretaker: Caretaker, crowd: Crowd) -> None:
+    def __init__(self, world: SimWorld, supervisor: Supervisor, crowd: Crowd) -> None:
         self._world = world
-        self._caretaker = caretaker
+        self._supervisor = supervisor
         self._crowd = crowd
         self._rng = world.streams.stream("core")
         self.core: tuple[str, ...] = ()
@@ -42,7 +42,7 @@ class Recovery:
         world.transport.lose_all()
         for machine in world.machines.values():
             machine.mend()
-        self._caretaker.start_all()
+        self._supervisor.start_all()
         self.core = self._choose_core()
         trouble = Trouble(world, self._rng)
         for name in world.machines:
@@ -51,7 +51,7 @@ class Recovery:
         self._crowd.ask_more(PROGRESS_OPERATIONS)
         self._goal = self._crowd.completions + PROGRESS_OPERATIONS
         self._commit_goal = world.safety.commit
-        world.loop.after(options.election_ns, self._look)
+        world.loop.after(options.election_ns, self._poll)
         world.loop.run(world.loop.now + options.recovery_ns)
         if world.observer.violation is None and not (self._done or self._recovered()):
             world.observer.violated("", self._what_is_missing())
@@ -62,11 +62,11 @@ class Recovery:
         self._rng.shuffle(names)
         outside: list[str] = []
         for name in names[: self._rng.randint(1, len(names))]:
-            if self._caretaker.can_spare([*outside, name]):
+            if self._supervisor.can_spare([*outside, name]):
                 outside.append(name)
         return tuple(name for name in self._world.machines if name not in outside)
 
-    def _look(self) -> None:
+    def _poll(self) -> None:
         # Once is enough: a leader may be lost again later, to a restart outside or an order to hand over.
         self._done = self._done or self._recovered()
         if self._done and not self._crowd.left:
@@ -74,7 +74,7 @@ class Recovery:
         else:
             if self._crowd.completions < self._goal and not self._crowd.left:
                 self._crowd.ask_more(PROGRESS_OPERATIONS)
-            self._world.loop.after(self._world.options.election_ns // 2, self._look)
+            self._world.loop.after(self._world.options.election_ns // 2, self._poll)
 
     def _recovered(self) -> bool:
         """Clients are served again, and every voter of the core has what was committed before."""

@@ -15,7 +15,7 @@ import msgspec
 
 from faultlab.checker import check
 from faultlab.raft.rules import Rule, rule_named
-from faultlab.sim.raft.supervisor import Caretaker
+from faultlab.sim.raft.supervisor import Supervisor
 
 from ..action import Action
 from ..outcome import Outcome
@@ -82,7 +82,7 @@ class Trial:
             plan = draw_plan(streams.stream("plan"), options)
         self.world = SimWorld(streams, options, break_rule, trace)
         self._observer = self.world.observer
-        self._caretaker = Caretaker(self.world)
+        self._supervisor = Supervisor(self.world)
         self._crowd = Crowd(
             self.world.loop,
             streams.clients,
@@ -94,14 +94,14 @@ class Trial:
             self.world.recorder,
             self.world,
         )
-        self._faults = RaftFaults(self.world, self._caretaker, self._crowd, plan)
-        self.recovery = Recovery(self.world, self._caretaker, self._crowd)
+        self._faults = RaftFaults(self.world, self._supervisor, self._crowd, plan)
+        self.recovery = Recovery(self.world, self._supervisor, self._crowd)
 
     def outcome(self) -> Outcome:
         """Runs it."""
         world = self.world
         world.recorder.note("phase", text="chaos")
-        self._caretaker.start()
+        self._supervisor.start()
         world.loop.after(self._options.election_ns, self._crowd.start)
         world.loop.run(self._options.chaos_ns)
         if self._observer.violation is None:

@@ -14,7 +14,7 @@ from faultlab.sim.raft.process import Process
 from faultlab.sim.raft.world import SimWorld
 
 
-class Caretaker:
+class Supervisor:
     """The cluster's, for the whole run."""
 
     def __init__(self, world: SimWorld) -> None:
@@ -37,7 +37,7 @@ class Caretaker:
         for name in self._world.options.names:
             self._world.start(name)
         self._world.new_cluster = False
-        self._world.loop.after(self._period_ns, self._look)
+        self._world.loop.after(self._period_ns, self._poll)
 
     def start_all(self) -> None:
         """Whoever is a member and not kept down runs."""
@@ -79,9 +79,9 @@ class Caretaker:
         good = [voter for voter in voters if voter not in self.damaged and name_of(voter) not in gone]
         return not voters or len(good) >= majority(len(voters))
 
-    def _look(self) -> None:
+    def _poll(self) -> None:
         world = self._world
-        world.loop.after(self._period_ns, self._look)
+        world.loop.after(self._period_ns, self._poll)
         leader = world.leader()
         if leader is None or leader.machine.paused or leader.node.core.term < self._latest_term:
             return

@@ -30,9 +30,14 @@ from faultlab.raft.storage.log_writer import StorageSettings
 from faultlab.raft.storage.store import Storage
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sim.hardware.machine import Machine
-from faultlab.sim.raft.checks.instrumentation import STATE_STRIDE, SimWatch, WatchedRaft, WatchedStorage
+from faultlab.sim.raft.checks.instrumentation import (
+    STATE_STRIDE,
+    SimEventReporter,
+    WatchedRaft,
+    WatchedStorage,
+)
 from faultlab.sim.raft.checks.marks import MARKS
-from faultlab.sim.raft.checks.observer import Observer, Seen
+from faultlab.sim.raft.checks.observer import Observer, ProcessView
 from faultlab.sim.raft.checks.safety import Safety
 
 from ..loop import MS
@@ -117,7 +122,7 @@ class SimWorld(World[RaftNode]):
         self.begin_ticks(process)
         return True
 
-    def _assemble(self, process: Process, config: RaftConfig, identity: Identity) -> Seen:
+    def _assemble(self, process: Process, config: RaftConfig, identity: Identity) -> ProcessView:
         """Builds the member as a real process does, on the machine's disk and clocks, with instrumentation.
 
         Raises StorageError or OSError if the disk is unusable.
@@ -143,9 +148,11 @@ class SimWorld(World[RaftNode]):
         if recovered.truncated_bytes:
             self.marks.reach("restarted with a torn tail")
         log = self.safety.started(process.id, recovered)
-        seen = Seen(process, log, core.configuration)
+        seen = ProcessView(process, log, core.configuration)
         core.observer, core.seen = self.observer, seen
-        watch = SimWatch(machine.name, machine.clock, options.tick_ns / 1e9, f"{machine.name}/{process.life}")
+        watch = SimEventReporter(
+            machine.name, machine.clock, options.tick_ns / 1e9, f"{machine.name}/{process.life}"
+        )
         watch.observer, watch.seen, watch.keeps_events = self.observer, seen, self.keep_events
         watch.stride = STATE_STRIDE
         process.watch = watch

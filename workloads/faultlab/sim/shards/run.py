@@ -24,7 +24,7 @@ from .options import Options
 from .world import ShardsWorld
 
 _FAMILIES = {"r": ("GET", ()), "c": ("GET", ()), "l": ("LRANGE", (b"0", b"-1"))}
-_LOOK_NS = 50 * MS
+_POLL_NS = 50 * MS
 
 
 class StoreCrowd(Crowd):
@@ -128,12 +128,12 @@ def _calm(world: ShardsWorld, faults: ShardsFaults, crowd: StoreCrowd, keys: Seq
     end_ns = world.loop.now + world.options.recovery_ns
     missing: str | None = ""
     while missing is not None and world.loop.now < end_ns and world.violation is None:
-        world.loop.run(world.loop.now + _LOOK_NS)
+        world.loop.run(world.loop.now + _POLL_NS)
         missing = unsettled(world)
     crowd.unread = dict.fromkeys(keys)
     crowd.hurry(len(keys))
     while missing is None and crowd.unread and world.loop.now < end_ns and world.violation is None:
-        world.loop.run(world.loop.now + _LOOK_NS)
+        world.loop.run(world.loop.now + _POLL_NS)
     if world.violation is None and (missing is not None or crowd.unread):
         missing = missing or f"nobody could read {', '.join(crowd.unread)}"
         world.violated(

@@ -130,7 +130,7 @@ class ShardsWorld(World[ShardNode]):
         process = self.machines[name].process
         if process is None:
             return False
-        process.enter(process.node.submit, kind, command, first_key(command), _Told(slot))
+        process.enter(process.node.submit, kind, command, first_key(command), _ClientSlot(slot))
         return True
 
     def leader(self) -> Process[ShardNode] | None:
@@ -178,7 +178,7 @@ class ShardsWorld(World[ShardNode]):
         return msgspec.structs.replace(config, snapshot_log_bytes=self.options.group_snapshot_bytes)
 
 
-class _Told:
+class _ClientSlot:
     """Tells a client by a word that it knows that nothing happened."""
 
     def __init__(self, slot: Slot) -> None:

@@ -101,12 +101,12 @@ def _scan(data: Keyspace, args: list[Any]) -> Result:
     if not index.build():
         return [b"%d" % (bucket + 1), []]
     found: list[bytes] = []
-    looked_at = size = 0
-    while bucket < BUCKETS and looked_at < count and size < _MAX_SCAN_BYTES:
+    scanned = size = 0
+    while bucket < BUCKETS and scanned < count and size < _MAX_SCAN_BYTES:
         keys = index.read(bucket, data)
         bucket += 1
         if keys:
-            looked_at += len(keys)
+            scanned += len(keys)
             keys = _chosen(keys, pattern, prefixes)
             if kind:
                 keys = [key for key in keys if type_name(data[key]).encode() == kind]

@@ -19,8 +19,8 @@ from faultlab.raft.core.messages import (
 from faultlab.raft.core.raft import Raft
 from faultlab.raft.core.ready import CoreEvent, Ready
 from faultlab.raft.kv.store import KeyValueStore
-from faultlab.raft.node.events import Watch
-from faultlab.sim.raft.checks.observer import Observer, Seen
+from faultlab.raft.node.events import EventReporter
+from faultlab.sim.raft.checks.observer import Observer, ProcessView
 
 STATE_STRIDE = 16
 """Entries between two comparisons of the members' whole states."""
@@ -30,12 +30,12 @@ class WatchedRaft(Raft):
     """The core, watched. Give it `observer` and `seen` before its first Ready."""
 
     observer: Observer
-    seen: Seen
+    seen: ProcessView
 
     def step(self, message: Message) -> None:
         kind = type(message)
         if kind is VoteRequest or kind is InstallSnapshot or kind is SnapshotResponse:
-            self.observer.heard(self.seen, self, message)
+            self.observer.received(self.seen, self, message)
         super().step(message)
 
     def ready(self) -> Ready:
@@ -44,15 +44,15 @@ class WatchedRaft(Raft):
         return ready
 
 
-class SimWatch(Watch):
+class SimEventReporter(EventReporter):
     """The member's own events, which nobody reads here, in exchange for a look at its state now and then."""
 
     observer: Observer
-    seen: Seen
+    seen: ProcessView
     keeps_events: bool
 
     def core(self, event: CoreEvent) -> None:
-        """Seen in the Ready already."""
+        """ProcessView in the Ready already."""
         if self.keeps_events:
             super().core(event)
 
@@ -78,7 +78,7 @@ class WatchedStorage:
 
     def __init__(self, storage: Any, synced: Synced) -> None:
         self._storage = storage
-        self._tell = synced
+        self._on_synced = synced
         self._entries: list[Entry] = []
         self._state: HardState | None = None
         self._installed: SnapshotMeta | None = None
@@ -109,7 +109,7 @@ class WatchedStorage:
         installed, self._installed = self._installed, None
 
         def synced() -> None:
-            self._tell(entries, state, installed)
+            self._on_synced(entries, state, installed)
             done()
 
         self._storage.start_sync(disk, synced)

@@ -32,7 +32,7 @@ _STAMPED = (_REQ, int(Op.SESSION_OPEN), int(Op.SESSION_CLOSE), int(Op.EXEC), _TI
 """Their last argument is the wall clock of the leader that proposed them."""
 
 
-class Seen:
+class ProcessView:
     """What was last seen of one process."""
 
     __slots__ = (
@@ -70,7 +70,7 @@ class Observer:
         self._safety = safety
         self._marks = marks
         self._recorder = recorder
-        self.seen: dict[str, Seen] = {}
+        self.seen: dict[str, ProcessView] = {}
         """By machine, the process that runs there."""
         self.applied = 0
         """The highest index that any member has applied."""
@@ -96,7 +96,7 @@ class Observer:
         if self.violation is None:
             self.violation = what
 
-    def started(self, seen: Seen) -> None:
+    def started(self, seen: ProcessView) -> None:
         """A process runs."""
         self.seen[seen.process.machine.name] = seen
 
@@ -108,7 +108,7 @@ class Observer:
 
     # What the window in the core shows.
 
-    def heard(self, seen: Seen, core: Raft, message: Message) -> None:
+    def received(self, seen: ProcessView, core: Raft, message: Message) -> None:
         """A message of the kinds that marks are about comes in."""
         if type(message) is VoteRequest:
             if message.pre_vote and core.leader is not None and message.term > core.term:
@@ -124,7 +124,7 @@ class Observer:
         elif type(message) is SnapshotResponse and message.rejected:
             self._marks.reach("snapshot chunk rejected")
 
-    def ready(self, seen: Seen, core: Raft, ready: Ready) -> None:
+    def ready(self, seen: ProcessView, core: Raft, ready: Ready) -> None:
         """A Ready goes to the host."""
         member = seen.process.id
         if ready.snapshot is not None:
@@ -153,23 +153,23 @@ class Observer:
                 self._first_applied(ready.committed)
 
     def synced(
-        self, seen: Seen, entries: list[Entry], state: HardState | None, installed: SnapshotMeta | None
+        self, seen: ProcessView, entries: list[Entry], state: HardState | None, installed: SnapshotMeta | None
     ) -> None:
         """A group is durable at a member."""
         self._safety.synced(seen.process.id, entries, state, installed)
 
-    def snapshot_taken(self, seen: Seen, index: int) -> None:
+    def snapshot_taken(self, seen: ProcessView, index: int) -> None:
         """A member has made its state durable."""
         self._recorder.note("snapshot", seen.process.machine.name, index=index)
         self._marks.reach("snapshot taken")
 
-    def state(self, seen: Seen, store: KeyValueStore) -> None:
+    def state(self, seen: ProcessView, store: KeyValueStore) -> None:
         """A member's state is to be compared."""
         self._safety.state(seen.process.id, store.applied_index, store.fingerprint())
 
     # What follows from it.
 
-    def _committed(self, seen: Seen, core: Raft, commit: int) -> None:
+    def _committed(self, seen: ProcessView, core: Raft, commit: int) -> None:
         machine = seen.process.machine
         first_known = self._safety.commit
         self._recorder.note("commit", machine.name, index=commit)
@@ -218,7 +218,7 @@ class Observer:
         elif core.lease_valid():
             self._marks.reach("lease read served")
 
-    def _event(self, seen: Seen, core: Raft, event: CoreEvent) -> None:
+    def _event(self, seen: ProcessView, core: Raft, event: CoreEvent) -> None:
         match event.type:
             case "RoleChanged":
                 self._role(seen, core, event)
@@ -243,7 +243,7 @@ class Observer:
             case "InvariantViolated":
                 self.violated(seen.process.id, event.detail or "a promise")
 
-    def _role(self, seen: Seen, core: Raft, event: CoreEvent) -> None:
+    def _role(self, seen: ProcessView, core: Raft, event: CoreEvent) -> None:
         role = event.role or "follower"
         if seen.role == "leader":
             if seen.log.last > core.commit:
@@ -256,7 +256,7 @@ class Observer:
         seen.term = event.term
         self._recorder.note("role", seen.process.machine.name, core.leader or "", term=event.term, text=role)
 
-    def _elected(self, seen: Seen, event: CoreEvent) -> None:
+    def _elected(self, seen: ProcessView, event: CoreEvent) -> None:
         member = seen.process.id
         for other in self.seen.values():
             if other is not seen and other.role == "leader" and other.term < event.term:
@@ -267,13 +267,13 @@ class Observer:
         self._handed.clear()
         self._safety.elected(member, event.term, seen.log)
 
-    def _campaign(self, seen: Seen, term: int) -> None:
+    def _campaign(self, seen: ProcessView, term: int) -> None:
         before = self._campaigns.get(term - 1)
         if before is not None and len(before) > 1 and term - 1 not in self._won:
             self._marks.reach("vote split")
         self._campaigns.setdefault(term, {})[seen.process.id] = None
 
-    def _configured(self, seen: Seen, event: CoreEvent) -> None:
+    def _configured(self, seen: ProcessView, event: CoreEvent) -> None:
         old, new = seen.configuration, event.configuration
         assert new is not None
         seen.before, seen.configuration = old, new

@@ -8,39 +8,39 @@ from faultlab.raft.core.quorum import majority
 from faultlab.sim.raft.options import Options
 from faultlab.sim.raft.plan import draw_plan
 from faultlab.sim.raft.run import Trial, draw
-from faultlab.sim.raft.supervisor import Caretaker
+from faultlab.sim.raft.supervisor import Supervisor
 from faultlab.sim.raft.world import SimWorld
 from faultlab.sim.streams import Streams
 
 
-def _caretaker(configuration: Configuration, members: int = 5) -> Caretaker:
+def _supervisor(configuration: Configuration, members: int = 5) -> Supervisor:
     """Of a cluster that has committed this, and in which nobody runs."""
-    caretaker = Caretaker(SimWorld(Streams(1), Options(members=members)))
-    caretaker._world.observer.configuration = configuration
-    return caretaker
+    supervisor = Supervisor(SimWorld(Streams(1), Options(members=members)))
+    supervisor._world.observer.configuration = configuration
+    return supervisor
 
 
 FIVE = Configuration(("m0", "m1", "m2", "m3", "m4"))
 
 
 def test_no_more_members_lose_their_data_than_a_quorum_can_do_without() -> None:
-    caretaker = _caretaker(FIVE)
+    supervisor = _supervisor(FIVE)
 
-    assert caretaker.may_lose(["m0", "m3"])
-    assert not caretaker.may_lose(["m0", "m3", "m4"])
-    caretaker.damage("m1")
-    assert caretaker.may_lose(["m0"])
-    assert not caretaker.may_lose(["m0", "m3"])
+    assert supervisor.may_lose(["m0", "m3"])
+    assert not supervisor.may_lose(["m0", "m3", "m4"])
+    supervisor.damage("m1")
+    assert supervisor.may_lose(["m0"])
+    assert not supervisor.may_lose(["m0", "m3"])
 
 
 def test_no_data_is_lost_while_voters_are_being_changed() -> None:
     joint = Configuration(("m0", "m1", "m2"), ("m0", "m1", "m2", "m3", "m4"))
     learning = Configuration(("m0", "m1", "m2", "m3", "m4"), (), ("m5",))
-    ordered = _caretaker(FIVE)
+    ordered = _supervisor(FIVE)
     ordered.want(["m0", "m1", "m2"])
 
-    assert not _caretaker(joint).may_lose(["m4"])
-    assert not _caretaker(learning).may_lose(["m4"])
+    assert not _supervisor(joint).may_lose(["m4"])
+    assert not _supervisor(learning).may_lose(["m4"])
     assert not ordered.may_lose(["m4"])
 
 
@@ -54,15 +54,15 @@ def test_however_often_disks_are_hit_a_majority_of_every_configuration_has_good_
     )
     hits = 0
 
-    def damage(caretaker: Caretaker, member_id: str) -> None:
+    def damage(supervisor: Supervisor, member_id: str) -> None:
         nonlocal hits
         hits += 1
-        caretaker.damaged[member_id] = None
-        for each in caretaker.configurations():
-            good = [voter for voter in each.voters if voter not in caretaker.damaged]
+        supervisor.damaged[member_id] = None
+        for each in supervisor.configurations():
+            good = [voter for voter in each.voters if voter not in supervisor.damaged]
             assert len(good) >= majority(len(each.voters))
 
-    monkeypatch.setattr(Caretaker, "damage", damage)
+    monkeypatch.setattr(Supervisor, "damage", damage)
     outcome = Trial(seed, options, draw_plan(Streams(seed).stream("plan"), options), None, None).outcome()
 
     assert outcome.ok, outcome.violation
@@ -70,8 +70,8 @@ def test_however_often_disks_are_hit_a_majority_of_every_configuration_has_good_
 
 
 def test_a_core_is_a_quorum_of_both_halves_and_of_the_voters_that_are_wanted() -> None:
-    joint = _caretaker(Configuration(("m0", "m1", "m2"), ("m2", "m3", "m4")))
-    growing = _caretaker(Configuration(("m0", "m1", "m2")))
+    joint = _supervisor(Configuration(("m0", "m1", "m2"), ("m2", "m3", "m4")))
+    growing = _supervisor(Configuration(("m0", "m1", "m2")))
     growing.want(["m0", "m1", "m2", "m3", "m4"])
 
     assert joint.can_spare(["m0", "m4"])

@@ -8,7 +8,7 @@ from faultlab.contract.member import MemberEvent
 from faultlab.raft.core.messages import Entry
 from faultlab.raft.core.ready import CoreEvent, CoreEventType
 from faultlab.raft.kv.store import KeyValueStore
-from faultlab.raft.node.events import MIN_STRIDE, Watch
+from faultlab.raft.node.events import MIN_STRIDE, EventReporter
 
 
 class FakeClock:
@@ -27,7 +27,7 @@ class FakeClock:
 
 def apply_at_rate(entries_per_second: float, count: int) -> list[MemberEvent]:
     clock = FakeClock()
-    watch, store = Watch("demo-0", clock, 0.01, "a"), KeyValueStore()
+    watch, store = EventReporter("demo-0", clock, 0.01, "a"), KeyValueStore()
     for index in range(1, count + 1):
         clock.now_ns += int(1e9 / entries_per_second)
         store.apply(Entry(index, 1, b""))
@@ -54,7 +54,7 @@ def test_members_of_different_speed_share_checkpoints_with_equal_digests() -> No
 
 
 def test_a_cores_event_is_passed_on_whole_and_numbered() -> None:
-    watch = Watch("demo-0", FakeClock(), 0.01, "a")
+    watch = EventReporter("demo-0", FakeClock(), 0.01, "a")
     watch.started(3, "log of 0 entries")
     watch.core(CoreEvent(type="InvariantViolated", term=4, index=9, detail="log matching"))
     started, violated = watch.events
@@ -69,7 +69,7 @@ def test_a_cores_event_is_passed_on_whole_and_numbered() -> None:
 
 
 def test_how_long_a_leader_was_not_heard_is_told_in_milliseconds() -> None:
-    watch = Watch("demo-0", FakeClock(), 0.01, "a")
+    watch = EventReporter("demo-0", FakeClock(), 0.01, "a")
     watch.core(CoreEvent(type="LeaderLost", term=3, leader="demo-1", detail="demo-1 was not heard", ticks=64))
     (lost,) = watch.events
     assert lost.detail == "demo-1 was not heard for 640 ms"
@@ -77,7 +77,7 @@ def test_how_long_a_leader_was_not_heard_is_told_in_milliseconds() -> None:
 
 @pytest.mark.parametrize("type_", get_args(CoreEventType))
 def test_every_event_of_a_core_has_words(type_: str) -> None:
-    watch = Watch("demo-0", FakeClock(), 0.01, "a")
+    watch = EventReporter("demo-0", FakeClock(), 0.01, "a")
     watch.core(CoreEvent(type=type_, term=3, role="leader", leader="demo-1", index=7, detail="why"))  # type: ignore[arg-type]
     (event,) = watch.events
     assert event.message.startswith("demo-0 ")
@@ -85,7 +85,7 @@ def test_every_event_of_a_core_has_words(type_: str) -> None:
 
 
 def test_a_leader_that_stops_says_so_to_everybody_and_why() -> None:
-    watch = Watch("demo-0", FakeClock(), 0.01, "a")
+    watch = EventReporter("demo-0", FakeClock(), 0.01, "a")
     for term in (1, 14):
         watch.core(CoreEvent(type="RoleChanged", term=term, role="leader"))
         watch.core(CoreEvent(type="LeaderElected", term=term, leader="demo-0"))
