@@ -15,7 +15,7 @@ from greenlet import getcurrent, greenlet
 
 from faultlab.contract.load import LoadConfig, LoadOffer, LoadStatus
 from faultlab.contract.member import PeerAddress
-from faultlab.load.change_log import Witness
+from faultlab.load.change_log import ChangeLog
 from faultlab.load.client import Client
 from faultlab.load.dialects.contract import Indefinite, NotSent, Reply
 from faultlab.load.plan import times_at, why_ended
@@ -54,7 +54,9 @@ class Users:
         self._times = 1.0
         self._begun_at_ns: int | None = None
         self._ended = ""
-        self._witness = Witness(world.loop.now, lambda: world.loop.now, lambda: datetime.fromisoformat(now()))
+        self._change_log = ChangeLog(
+            world.loop.now, lambda: world.loop.now, lambda: datetime.fromisoformat(now())
+        )
         for _ in range(config.users):
             user = greenlet(self._use, parent=self._hub)
             world.loop.after(ONE_WAY_NS, user.switch, self._worker.new_client())
@@ -81,8 +83,8 @@ class Users:
         done = sum(worker.recorder.totals.values())
         self._ended = why_ended(self._config.stop, at_ms, done, worker.pace())
         if self._ended:
-            self._witness.note("ended", "plan", f"ended {self._ended},")
-            for event in self._witness.events():
+            self._change_log.note("ended", "plan", f"ended {self._ended},")
+            for event in self._change_log.events():
                 worker.recorder.note(event)
             loop.after(0, greenlet(worker.drain, parent=self._hub).switch)
             return
@@ -111,7 +113,7 @@ class Users:
             running_since_monotonic_ns=worker.recorder.first_completion_ns,
             unread=worker.unread,
             told=LoadOffer(begin=True) if self._begun_at_ns is not None else None,
-            changes=tuple(self._witness.changes),
+            changes=tuple(self._change_log.changes),
             times=self._times if self._config.shape else None,
             ended=self._ended,
         )

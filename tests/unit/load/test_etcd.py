@@ -15,7 +15,7 @@ from stores import Load, etcd, members
 
 from faultlab.checker import check
 from faultlab.contract.load import Mix
-from faultlab.load.dialects.contract import NotAsSaid, NotSent, Unanswered
+from faultlab.load.dialects.contract import Misconfigured, NotSent, Unanswered
 from faultlab.load.dialects.etcd import DEFINITE, Connection, LoggedIn
 from faultlab.load.login import Login
 
@@ -217,7 +217,7 @@ def test_what_is_no_etcd_is_told_with_what_to_write() -> None:
     with gateway(lambda *_: (200, HEADER)) as server:
         connect(server.port)
         server.version = {"version": "1.2"}
-        with pytest.raises(NotAsSaid, match="speaks HTTP, but is not etcd: correct port or speaks"):
+        with pytest.raises(Misconfigured, match="speaks HTTP, but is not etcd: correct port or speaks"):
             connect(server.port)
     with serving(lambda _: None) as redis, pytest.raises(Unanswered, match="TLS"):
         connect(redis.port)
@@ -225,7 +225,7 @@ def test_what_is_no_etcd_is_told_with_what_to_write() -> None:
 
 @pytest.mark.parametrize("login", [None, Login("root", "secret")])
 def test_an_etcd_without_its_gateway_is_refused_with_the_flag_to_set(login: Login | None) -> None:
-    with gateway(lambda *_: (404, {})) as server, pytest.raises(NotAsSaid, match="--enable-grpc-gateway"):
+    with gateway(lambda *_: (404, {})) as server, pytest.raises(Misconfigured, match="--enable-grpc-gateway"):
         Connection(members(server.port)[0], 30, LoggedIn(login), False)
 
 

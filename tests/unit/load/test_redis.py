@@ -12,7 +12,7 @@ from faultlab.checker import check
 from faultlab.contract.load import Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects.contract import NotSent
-from faultlab.load.dialects.redis import LOOK_EVERY_S, Connection, member_named
+from faultlab.load.dialects.redis import POLL_EVERY_S, Connection, member_named
 from faultlab.load.login import Login
 
 EVERYTHING = Mix(read=40, write=20, cas=15, append=15, incr=10)
@@ -55,7 +55,7 @@ def test_clients_send_to_whom_their_home_takes_for_the_primary(tmp_path: Path) -
         load = Load(tmp_path, members(first, second, host="localhost"), speaks="redis", mix=WRITES)
 
         def went_to() -> list[str | None]:
-            time.sleep(LOOK_EVERY_S)
+            time.sleep(POLL_EVERY_S)
             load.each(1)
             done = [event for event in load.events() if event.type != "invoke"][-2:]
             assert {event.type for event in done} == {"ok"}

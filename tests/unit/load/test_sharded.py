@@ -95,7 +95,7 @@ def test_who_was_at_home_at_a_node_that_has_left_finds_another_home(tmp_path: Pa
         gone = PeerAddress("m-9", "m-9.store.invalid", 1)
         lab.client = lab.worker.new_client()
         lab.client._members[gone.host, gone.client_port] = gone
-        lab.client.move_house(gone)
+        lab.client.set_home(gone)
         assert lab.write().type == "fail"
         lab.now_ns += int(2.5e9)
         assert lab.write().type == "fail"

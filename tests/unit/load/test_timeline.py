@@ -77,7 +77,7 @@ def test_errors_are_counted_by_kind_and_not_by_port_or_term() -> None:
 def test_the_timeline_tells_each_change_once_and_a_state_only_when_it_is_another() -> None:
     timeline = Timeline("a")
     assert not timeline.read("", 0).told
-    timeline.hear(LabNews((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)),), "http://lab/"))
+    timeline.add_news(LabNews((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)),), "http://lab/"))
     timeline.tick(Tick(1250, {"m-0": (3, 0, 1)}, 2.0, 4.0))
     first = timeline.read("", 1300)
     assert (first.whole, first.more, first.told, first.page) == (True, False, True, "http://lab/")
@@ -88,9 +88,9 @@ def test_the_timeline_tells_each_change_once_and_a_state_only_when_it_is_another
     ]
     load = Load(1500, LOAD_ID, phase="running", users=5)
     stopped = LoadChange("stopped", "page", 700_000_000, "", "the load was stopped")
-    timeline.look(load, [stopped], start_ms=1000)
-    timeline.look(msgspec.structs.replace(load, at_ms=1750), [stopped], start_ms=1000)
-    timeline.hear(LabNews((msgspec.structs.replace(SYSTEM, at_ms=1800),)))
+    timeline.add_load(load, [stopped], start_ms=1000)
+    timeline.add_load(msgspec.structs.replace(load, at_ms=1750), [stopped], start_ms=1000)
+    timeline.add_news(LabNews((msgspec.structs.replace(SYSTEM, at_ms=1800),)))
     second = timeline.read(first.id, 1800)
     assert not second.whole
     assert _told(second) == [load, Mark(1700, "LoadStopped", "the load was stopped", of=LOAD_ID)]
@@ -99,15 +99,15 @@ def test_the_timeline_tells_each_change_once_and_a_state_only_when_it_is_another
 
 def test_a_new_account_of_the_lab_ends_what_is_not_in_it() -> None:
     timeline = Timeline("a")
-    timeline.hear(LabNews((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)),)))
+    timeline.add_news(LabNews((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)),)))
     last = timeline.read("", 0).id
-    timeline.hear(LabNews((Lab(2000, systems=(SYSTEM,)),)))
+    timeline.add_news(LabNews((Lab(2000, systems=(SYSTEM,)),)))
     assert _told(timeline.read(last, 0)) == [Gone(2000, FAULT.id)]
 
 
 def test_beyond_its_bound_a_timeline_keeps_the_state_that_all_led_to() -> None:
     timeline = Timeline("a", most_bytes=5000)
-    timeline.hear(LabNews((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)), Gone(1001, FAULT.id))))
+    timeline.add_news(LabNews((Lab(1000, systems=(SYSTEM,), faults=(FAULT,)), Gone(1001, FAULT.id))))
     early = timeline.read("", 0).id
     for number in range(1, 500):
         timeline.tick(Tick(1000 + 250 * number, {"m-0": (number, 0, 0)}))

@@ -3,13 +3,13 @@
 from contextlib import suppress
 
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.contract import Connected, NotAsSaid, NotSent, Unanswered
-from faultlab.load.protocol_check import SILENT_NS, Understanding
+from faultlab.load.dialects.contract import Connected, Misconfigured, NotSent, Unanswered
+from faultlab.load.protocol_check import SILENT_NS, ProtocolCheck
 
 MEMBER = PeerAddress("m-0", "h")
 
 
-class Way:
+class Channel:
     def request(self, command: tuple[str, ...], timeout_s: float) -> None: ...
 
     def close(self) -> None: ...
@@ -24,9 +24,9 @@ def _problems(*meetings: tuple[int, NotSent | None]) -> list[str]:
     def connect(_member: PeerAddress, _timeout_s: float) -> Connected:
         if meeting:
             raise meeting
-        return Way()  # type: ignore[return-value]
+        return Channel()  # type: ignore[return-value]
 
-    understanding = Understanding(connect, problems.append, lambda: now)
+    understanding = ProtocolCheck(connect, problems.append, lambda: now)
     for now, meeting in meetings:  # noqa: B007
         with suppress(NotSent):
             understanding.connect(MEMBER, 1)
@@ -34,7 +34,7 @@ def _problems(*meetings: tuple[int, NotSent | None]) -> list[str]:
 
 
 def test_another_protocol_is_known_at_once_and_silence_after_a_while() -> None:
-    away, silent, other = NotSent("refused"), Unanswered("hung up"), NotAsSaid("speaks HTTP")
+    away, silent, other = NotSent("refused"), Unanswered("hung up"), Misconfigured("speaks HTTP")
     assert _problems((0, other)) == ["speaks HTTP"]
     assert _problems((0, silent), (SILENT_NS - 1, silent)) == []
     assert _problems((0, silent), (SILENT_NS, silent)) == ["hung up"]
@@ -43,5 +43,5 @@ def test_another_protocol_is_known_at_once_and_silence_after_a_while() -> None:
 
 
 def test_what_has_let_a_client_in_may_do_what_it_likes() -> None:
-    other, silent = NotAsSaid("speaks HTTP"), Unanswered("hung up")
+    other, silent = Misconfigured("speaks HTTP"), Unanswered("hung up")
     assert _problems((0, None), (1, other), (2, silent), (9 * SILENT_NS, silent)) == []

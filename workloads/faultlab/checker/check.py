@@ -1,4 +1,4 @@
-"""Judges a history: pairs it, parts it by keys, searches each part for an order."""
+"""Checks a history: pairs its events, partitions them by key and searches each partition for an order."""
 
 import time
 from collections.abc import Iterable, Sequence
@@ -41,17 +41,17 @@ MODELS: dict[str, Model] = {
 }
 
 _AROUND_LOCKS = frozenset({"enter", "guarded", WAIT, LOST, CONTENTS})
-"""What the lab's lock clients record besides acquire and release. None of it changes the lock."""
+"""Operations that the lab's lock clients record besides acquire and release. None of it changes the lock."""
 
 _FIRST_BUDGET = 50_000
 _LARGEST_BUDGET = 400_000
-"""Memory is looked at between turns, so a turn is short enough to exceed the limit by little."""
+"""Memory is checked between turns, so a turn is short enough to exceed the limit by little."""
 _WINDOW_TIME_S = 10.0
 """How long a window is made smaller once the history is known to be invalid, within the time limit."""
-_GLANCE = 4
-"""Configurations for each operation: what a search takes that hardly ever has to turn back."""
+_FIRST_PASS = 4
+"""Configurations per operation for the first pass: enough for a search that rarely backtracks."""
 _OVERLAP_BYTES = 16
-"""What a search remembers of each pair of operations that may overlap, at least."""
+"""The minimum memory that a search needs per pair of overlapping operations."""
 _NOT_BY_LINES = "there is no order in which equal times are in the order of lines"
 _TOO_COARSE = (
     f"on {{}} {_NOT_BY_LINES}, which proves nothing: the times are too coarse, or the clocks too "
@@ -138,19 +138,19 @@ def check(
 def _turn(
     model: Model, task: _Task, budget: int, deadline: float, memory_limit: int
 ) -> bool | Operation | None:
-    """As Search.run; or an operation that no order can explain, where a look at each by itself finds one.
+    """Runs one turn of the search; returns the result of `Search.run`, or a phantom read.
 
-    That look comes where a glance does not find an order, so that valid histories do without.
+    The scan for phantom reads runs only if a quick first pass finds no order, so valid histories skip it.
     """
     if task.search is None:
         task.by_lines = is_open(task.part)
         task.search = model.search(in_order_of_lines(task.part) if task.by_lines else task.part)
-        found = task.search.run(_GLANCE * len(task.part), deadline)
+        found = task.search.run(_FIRST_PASS * len(task.part), deadline)
         if found:
             return True
-        made_up = model.made_up(task.part)
-        if made_up is not None:
-            return made_up
+        phantom_read = model.phantom_read(task.part)
+        if phantom_read is not None:
+            return phantom_read
     else:
         found = None
     if found is None:
@@ -171,19 +171,19 @@ def _doubt(task: _Task) -> str:
 def _invalid(
     model: Model,
     task: _Task,
-    made_up: Operation | None,
+    phantom_read: Operation | None,
     operations: Sequence[Operation],
     keys: int,
     started: float,
     deadline: float,
 ) -> CheckResult:
     assert task.search is not None
-    if made_up is None:
+    if phantom_read is None:
         window = find_window(
             model, task.part, task.search.furthest, min(deadline, time.monotonic() + _WINDOW_TIME_S)
         )
     else:
-        window = Window([made_up], True, True)
+        window = Window([phantom_read], True, True)
     message, attempt = explain(model, task.name, window.operations, from_start=window.from_start)
     if not window.minimal:
         message += "; there was no time to make the window smaller"

@@ -1,4 +1,4 @@
-"""What a check refuses. A history that cannot be judged in time is no error but `unknown`."""
+"""The checker's errors. A history that cannot be judged in time is no error but `unknown`."""
 
 
 class CheckerError(ValueError):

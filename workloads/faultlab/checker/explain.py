@@ -1,4 +1,4 @@
-"""Says in words where the orders of a small window end: Wing and Gong's search, keeping the way it went."""
+"""Explains where a small window's orders fail, using Wing and Gong's search with its path recorded."""
 
 from collections.abc import Hashable, Sequence
 from typing import NamedTuple
@@ -60,7 +60,7 @@ def longest_order(model: Model, window: Sequence[Operation]) -> Attempt | None:
 
 
 def in_words(operation: Operation) -> str:
-    """What the operation asked and was told, in a few words: `write 3`, `read -> null`, `cas 1 -> 2`."""
+    """Summarizes a request and its response: `write 3`, `read -> null`, `cas 1 -> 2`."""
     value, result = operation.value, operation.result
     if operation.f == "cas" and isinstance(value, list) and len(value) == 2:
         return f"cas {in_json(value[0])} -> {in_json(value[1])}"

@@ -1,4 +1,4 @@
-"""What came before what: the certain order, and the one that is only read from the lines.
+"""Two precedence orders of operations: the certain one, and the one implied by line order.
 
 *Certain*: an operation came before another if it ended, clocks' uncertainty included, before the other began,
 or if one process did them one after the other. Where times are equal or uncertain this leaves open which of

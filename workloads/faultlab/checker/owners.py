@@ -31,16 +31,16 @@ class OwnerAwareMutexModel(FencedMutexModel):
     name = "owner-aware-mutex"
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """See `lock_keys`."""
+        """Returns the lock's key."""
         return lock_keys(self.name, operation)
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """From the free lock."""
+        """Searches from the free lock."""
         calls = [Call(_kind(op), False, op.start, op.end) for op in operations]
         return StateSearch(calls, _FREE, _step, links(operations))
 
     def initial(self) -> Hashable:
-        """Free."""
+        """The lock starts free."""
         return _FREE
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:

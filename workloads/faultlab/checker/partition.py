@@ -1,4 +1,4 @@
-"""Which operations must be checked together: those on one key, and on keys that some operation joins."""
+"""Partitions operations by key, merging keys that one operation touches together."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""What a key may have held, moment by moment, while a window's operations ran, up to where nothing fits.
+"""Traces a key's possible values through a window, up to the operation that none explains.
 
 For people who are shown a history without an order. The search is Lowe's just-in-time linearization ("Testing
 for Linearizability", 2017, section 3), without anything that makes it fast: a configuration is a state and
@@ -17,7 +17,7 @@ from faultlab.history.operations import Operation
 
 MOST_OPERATIONS: Final = 60
 MOST_CONFIGURATIONS: Final = 20_000
-"""Looked at in all."""
+"""The limit on configurations explored in total."""
 ANY: Final = "anything"
 """Stands for every state that no operation of the window makes or needs."""
 _REGISTER: Final = frozenset({"read", "write", "cas"})
@@ -32,7 +32,7 @@ class Stretch(NamedTuple):
     start: int
     end: int
     states: tuple[str, ...]
-    """As the model shows them."""
+    """The states, formatted by the model."""
 
 
 class Course(NamedTuple):
@@ -44,11 +44,12 @@ class Course(NamedTuple):
 
 
 class _TooMany(Exception):
-    """Nobody could follow it either."""
+    """There are too many configurations to display."""
 
 
 def course(model: Model, window: Sequence[Operation], *, from_start: bool) -> Course | None:
-    """Of operations without an order; None where they are too many, or more than this says goes into it.
+    """Traces the possible values of an invalid window; None if it is too large or the trace finds no
+    conflict.
 
     `from_start`: as `CheckResult.window_from_start`. Where nothing is known of the beginning, only registers
     have a course.
@@ -92,7 +93,7 @@ def _follow(model: Model, window: Sequence[Operation], states: Iterable[Hashable
     open_now: set[int] = set()
     answered: set[int] = set()
     stretches: list[Stretch] = []
-    looked_at = 0
+    explored = 0
     for number, (at, is_answer, place) in enumerate(moments):
         if is_answer:
             kept = {(state, done - {place}) for state, done in reached if place in done}
@@ -104,10 +105,10 @@ def _follow(model: Model, window: Sequence[Operation], states: Iterable[Hashable
         else:
             open_now.add(place)
         try:
-            reached = _reach(model, window, known, open_now, answered, after_others, looked_at)
+            reached = _reach(model, window, known, open_now, answered, after_others, explored)
         except _TooMany:
             return None
-        looked_at += len(reached)
+        explored += len(reached)
         until = moments[number + 1][0] if number + 1 < len(moments) else at
         if until > at:
             shown = tuple(sorted({model.show(state) for state, _ in reached}))
@@ -125,9 +126,9 @@ def _reach(
     open_now: Iterable[int],
     answered: set[int],
     after_others: Mapping[int, int],
-    looked_at: int,
+    explored: int,
 ) -> set[_Configuration]:
-    """All that may have become of `known` if any of the open operations take effect now."""
+    """Returns the configurations reachable from `known` by applying open operations."""
     reached = set(known)
     left = list(reached)
     while left:
@@ -143,6 +144,6 @@ def _reach(
             if found not in reached:
                 reached.add(found)
                 left.append(found)
-                if len(reached) + looked_at > MOST_CONFIGURATIONS:
+                if len(reached) + explored > MOST_CONFIGURATIONS:
                     raise _TooMany
     return reached

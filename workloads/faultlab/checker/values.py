@@ -1,4 +1,4 @@
-"""Values of histories as things that can be compared and counted: any JSON value, numbered."""
+"""Makes any JSON value hashable and assigns it a number."""
 
 import json
 from collections.abc import Hashable
@@ -23,12 +23,12 @@ def freeze(value: Any) -> Hashable:
 
 
 def in_json(value: Any) -> str:
-    """The value for people: as JSON, so that 1, "1" and true are told apart."""
+    """Formats a value as JSON, which distinguishes 1, "1" and true."""
     return json.dumps(value, ensure_ascii=False, default=str)
 
 
 def thaw(frozen: Any) -> Any:
-    """The value that `freeze` made this of."""
+    """Reverses `freeze`."""
     if isinstance(frozen, tuple):
         kind, value = frozen
         return value if kind == "bool" else msgspec.json.decode(value)

@@ -1,4 +1,4 @@
-"""Of a history that has no order, a few operations that have none either.
+"""Shrinks an invalid history to a few operations that are still invalid.
 
 Every cut below is fair: it turns no history that has an order into one that has none, so a window that
 has none convicts the whole. In this order:
@@ -6,7 +6,7 @@ has none convicts the whole. In this order:
 1. *The end.* Operations after some return are left out; those then still open become info. An
    order of the whole, up to that return's place, is one of the prefix. The shortest prefix without an order
    is taken.
-2. *Leaving out.* Reads may be left out, and writes whose value nobody left needs (`Model.unseen` says why).
+2. *Leaving out.* Reads may be left out, and writes whose value nobody left needs (`Model.dependencies`).
    All but the last few to return are tried first, then halves, quarters, ... and single operations, until
    none can go.
 3. *The beginning.* Where that leaves many: operations that returned before some moment are left out, with
@@ -32,7 +32,7 @@ _STRETCHES = (32, 128, 512)
 
 
 def until(model: Model, part: Sequence[Operation], moment: int) -> list[Operation]:
-    """What was invoked up to `moment`; what returned after it becomes info, and goes if it only reads.
+    """Keeps operations invoked up to `moment`; those still open become info, or are dropped if read-only.
 
     Fair: an order of the whole, up to that moment, is one of this.
     """
@@ -46,7 +46,7 @@ def until(model: Model, part: Sequence[Operation], moment: int) -> list[Operatio
 
 
 def since(model: Model, part: Sequence[Operation], moment: int) -> list[Operation]:
-    """What returned after `moment`; what was invoked up to then becomes info, and goes if it only reads.
+    """Keeps operations returning after `moment`; those open then become info, or are dropped if read-only.
 
     Fair where any state may be the first: an order of the whole, from the last that had returned on, is one
     of this, with those left out that took effect before.
@@ -184,7 +184,7 @@ class _Shrink:
         count = 1
         while count < len(by_end) and time.monotonic() < until_s:
             kept = set(by_end[:count])
-            kept |= self._model.unseen(operations, kept)
+            kept |= self._model.dependencies(operations, kept)
             trial = [operations[place] for place in sorted(kept)]
             if len(trial) < len(operations) and self._has_none(trial, from_start=from_start):
                 return trial
@@ -194,7 +194,7 @@ class _Shrink:
     def leave_out(
         self, operations: list[Operation], *, from_start: bool, until_s: float
     ) -> tuple[list[Operation], bool]:
-        """What is left when no more can be left out fairly, and whether there was time for all of it."""
+        """Drops every operation that can soundly go; also returns whether it finished in time."""
         kept = self._last_ones(operations, from_start=from_start, until_s=until_s)
         chunk = max(1, len(kept) // 2)
         while True:
@@ -204,7 +204,7 @@ class _Shrink:
                 if time.monotonic() > until_s:
                     return kept, False
                 left = set(range(len(kept))) - set(range(position, position + chunk))
-                left |= self._model.unseen(kept, left)
+                left |= self._model.dependencies(kept, left)
                 trial = [kept[place] for place in sorted(left)]
                 if len(trial) < len(kept) and self._has_none(trial, from_start=from_start):
                     kept, changed = trial, True

@@ -1,4 +1,4 @@
-"""Histories: what clients asked for and what they were told, one JSON object a line, as Jepsen's."""
+"""Histories: clients' requests and responses in Jepsen's format, one JSON object per line."""
 
 from faultlab.history.events import Event, EventType, HistoryError, encode_event, write_events
 from faultlab.history.operations import Operation, Outcome, pair_events

@@ -20,11 +20,11 @@ _INTEGER = re.compile(r"[+-]?\d+N?")
 _DECIMAL = re.compile(r"[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?M?")
 _WORDS = {"nil": None, "true": True, "false": False}
 _ATOMS: dict[str, Any] = {}
-"""What short atoms mean: histories are made of few."""
+"""Caches parsed short atoms, since a history has few distinct ones."""
 _MOST_ATOMS = 10_000
 _NO_ATOM = object()
 _DISCARDED = object()
-"""Stands in a collection where the next element is to be left out."""
+"""Marks that the next element of a collection is discarded."""
 
 
 class EdnError(ValueError):

@@ -54,12 +54,12 @@ _encoder = msgspec.json.Encoder()
 
 
 def encode_event(event: Event) -> bytes:
-    """One line, without its newline."""
+    """Encodes an event as one line, without the newline."""
     return _encoder.encode(event)
 
 
 def write_events(path: Path, events: Iterable[Event]) -> int:
-    """Writes the events one a line, and says how many there were."""
+    """Writes one event per line and returns the count."""
     count = 0
     with path.open("wb") as out:
         for event in events:

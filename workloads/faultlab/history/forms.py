@@ -11,7 +11,7 @@ from faultlab.history import edn, limits
 from faultlab.history.events import HistoryError
 
 Record = tuple[int, dict[str, Any]]
-"""The line on which it begins, and what it says."""
+"""A record's first line number and its fields."""
 
 _EDN = re.compile(rb"[\s,\[(]*(?:\{\s*:|#|;|\(|\{\s*\})")
 _LOGGED = re.compile(
@@ -29,7 +29,7 @@ _JEPSENS_BINARY = b"JEPSEN"
 
 
 def reader_of(head: bytes) -> Callable[[BinaryIO], Iterator[Record]] | None:
-    """What reads a text that begins so; None: JSON objects, each on a line of its own.
+    """Picks the parser for a text from its first bytes; None for JSON lines.
 
     Raises HistoryError where it is Jepsen's own binary form.
     """
@@ -97,7 +97,7 @@ def _process(text: str) -> int | str:
 
 
 def _elements(stream: BinaryIO, parse: Callable[[str, int], tuple[Any, int]]) -> Iterator[Record]:
-    """The elements of the text, as far as possible while it comes."""
+    """Parses the text's elements incrementally."""
     decoder = codecs.getincrementaldecoder("utf-8")()
     line, text, position, opened, more = 1, "", 0, False, True
     while True:
@@ -166,7 +166,7 @@ def _past_limit(line: int, error: RecursionError | ValueError) -> HistoryError:
 
 
 def not_utf8(byte: int) -> str:
-    """What to do about a byte that cannot be."""
+    """Returns the error message for an invalid UTF-8 byte."""
     return f"byte {byte:#04x} is not UTF-8; save the file as UTF-8"
 
 
@@ -175,5 +175,5 @@ def _refuse_constant(name: str) -> Any:
 
 
 def not_an_event(line: int, why: str) -> HistoryError:
-    """The error for what stands on a line."""
+    """Builds the error for a line that is not an event."""
     return HistoryError(f"line {line}: not a history event: {why}")

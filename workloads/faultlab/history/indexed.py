@@ -13,7 +13,7 @@ from faultlab.history.operations import NEMESIS
 
 
 def in_index_order(entries: Iterable[tuple[int, Event, Any]]) -> list[tuple[int, Event]]:
-    """From (line, event, index) to (line, event), sorted by index and with strictly increasing times.
+    """Maps (line, event, index) to (line, event), sorted by index and with strictly increasing times.
 
     A time is raised no more than that takes. Nothing changes unless each client event has its own index.
     """

@@ -1,4 +1,4 @@
-"""Histories whose keys stand in the values: `[key, value]`, as by Jepsen's `independent` and Maelstrom."""
+"""Extracts keys from `[key, value]` tuples, as Jepsen's `independent` and Maelstrom write them."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -8,12 +8,12 @@ import msgspec
 from faultlab.history.events import HistoryError
 from faultlab.history.operations import Operation
 
-_ASKING = ("read", "get", "acquire", "release", "incr")
-"""What has nothing to say when it is invoked, so that `[key, null]` can only be a tuple."""
+_WITHOUT_ARGUMENT = ("read", "get", "acquire", "release", "incr")
+"""Operations invoked without an argument, for which `[key, null]` can only be a tuple."""
 
 
 def with_keys(operations: Sequence[Operation]) -> Sequence[Operation]:
-    """The operations with such keys in their place; the same ones where there are none.
+    """Moves keys from tuple values to `key`; operations without tuples are returned unchanged.
 
     They are tuples where some read is invoked with `[key, null]`, or every cas with `[key, [old, new]]`.
     HistoryError where some are and others are not.
@@ -36,7 +36,7 @@ def with_keys(operations: Sequence[Operation]) -> Sequence[Operation]:
 
 
 def _must_be_tuple(operation: Operation) -> bool:
-    return operation.f in _ASKING and _may_be_tuple(operation) and operation.value[1] is None
+    return operation.f in _WITHOUT_ARGUMENT and _may_be_tuple(operation) and operation.value[1] is None
 
 
 def _may_be_tuple(operation: Operation) -> bool:

@@ -1,4 +1,4 @@
-"""From events to operations: what was asked, when, and how it ended.
+"""Pairs invocations with their completions into operations.
 
 A history is well formed when each process has at most one open operation, each completion answers
 the invocation before it (same `f`, same key), a process's times never go back, and a process never
@@ -23,7 +23,7 @@ NEMESIS = "nemesis"
 
 
 READS = frozenset({"read", "get"})
-"""What only looks. Everything else that clients do changes something, or may."""
+"""The read-only operations. All others may change state."""
 
 UNEQUAL = "the value was another"
 """The error of a cas that was decided, and did not swap."""
@@ -45,9 +45,9 @@ class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True)
     f: str
     key: str | None
     value: Any
-    """What was asked: the invocation's value."""
+    """The invocation's value."""
     result: Any
-    """What was answered: the value of an ok completion, else None."""
+    """The value of an ok completion, otherwise None."""
     outcome: Outcome
     start: int
     end: int | None
@@ -58,11 +58,12 @@ class Operation(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True)
     widened: tuple[int, int] = _CERTAIN
     """By how much `start` was moved back and `end` forward for the uncertainty of the clocks."""
     intended: int | None = None
-    """When a constant rate would have had it start; None where that is not said."""
+    """The scheduled start under a constant rate, if recorded."""
     given_up: int | None = None
-    """When the client stopped waiting and called it `info`; None of all others."""
+    """When the client stopped waiting and called it `info`; None for other outcomes."""
     last_member: str | None = None
-    """Who was asked last: who answered, where somebody did. `member` is where the client was at first."""
+    """The member contacted last, which sent the reply if there was one. `member` is where the client was at
+    first."""
     term: int | None = None
     """The term in which the leader that answered proposed or served it."""
 

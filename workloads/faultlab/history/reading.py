@@ -1,4 +1,4 @@
-"""Reads histories as people have them; docs/histories.md has the whole format.
+"""Reads histories in all supported formats; docs/histories.md has the whole format.
 
 Histories as `encode_event` writes them are decoded as they are. Whatever else a line may be (a key that is a
 number or missing, no times, EDN) becomes a record first, and the record an event.
@@ -29,7 +29,7 @@ _LAST_COMMA = re.compile(rb'("[^"\\]*(?:\\.[^"\\]*)*"?)|,(?=\s*[}\]])')
 
 
 class HistoryReader:
-    """The events of a file in order, and the lines on which they stand. `path` None: standard input.
+    """Reads a file's events in order and tracks their line numbers. `path` None: standard input.
 
     Raises HistoryError with file and line where something is no event, and OSError where the file cannot
     be read.
@@ -42,9 +42,9 @@ class HistoryReader:
         """Numbers of events, and how far the lines are ahead from there on."""
         self._keys: set[str | None] = set()
         self._numbered_keys: set[str | None] = set()
-        """Keys that are no text in the file: each must be another key than all texts."""
+        """Keys that are not strings in the file; none may collide with a string key."""
         self._clock: type | None = None
-        """What the clients' times are, once one was seen."""
+        """The type of the clients' timestamps, once one has been read."""
         self._last_time = 0
 
     def line_of(self, event: int) -> int:
@@ -92,7 +92,7 @@ class HistoryReader:
                     yield number, self._event(number, _record(number, line, error))
                 continue
             if self._clock is not int:
-                self._tell_clock(number, event.time)
+                self._check_clock(number, event.time)
             if event.key in self._numbered_keys:
                 raise _two_keys(number, event.key)
             keys.add(event.key)
@@ -149,14 +149,14 @@ class HistoryReader:
             raise _wrong(line, {"time": time}, "time", "nanoseconds as a whole number")
         if time is not None and abs(time) > limits.MAX_TIME_NS:
             raise not_an_event(line, limits.TIME_OUT_OF_RANGE)
-        self._tell_clock(line, time)
+        self._check_clock(line, time)
         if time is None:
             self._last_time += 1
         else:
             self._last_time = time if isinstance(time, int) else round(time * _NS)
         return self._last_time
 
-    def _tell_clock(self, line: int, time: float | None) -> None:
+    def _check_clock(self, line: int, time: float | None) -> None:
         if self._clock is None:
             self._clock = type(time)
         elif self._clock is not type(time):

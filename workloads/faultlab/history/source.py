@@ -1,4 +1,4 @@
-"""A file as it was saved, as plain UTF-8: unpacked, and without a byte-order mark or UTF-16."""
+"""Opens a file as plain UTF-8, handling compression, byte-order marks and UTF-16."""
 
 import bz2
 import codecs
@@ -24,7 +24,7 @@ _MARKS = (
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
 DAMAGED = (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile)
-"""What reading raises where a packed file is cut off or broken."""
+"""The errors raised for a truncated or corrupt compressed file."""
 
 
 @contextmanager

@@ -1,4 +1,4 @@
-"""Histories made up by a simulated store that is linearizable by construction, for tests and benchmarks.
+"""Generates histories from a simulated store that is linearizable by construction, for tests and benchmarks.
 
 Each operation takes effect at one moment between its invocation and its completion. Everything follows
 from the seed. Breaking such a history on purpose is the tests' business.
@@ -47,7 +47,7 @@ def counter(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
 
 @dataclass(frozen=True)
 class Workload:
-    """How a made-up history looks. Times are simulated nanoseconds."""
+    """The parameters of a synthetic history. Times are simulated nanoseconds."""
 
     operations: int = 1000
     processes: int = 20

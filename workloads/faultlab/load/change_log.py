@@ -1,4 +1,4 @@
-"""Who changed the load while it ran, and when: the load itself is the witness, not whoever polls it.
+"""Records who changed a running load and when, inside the load so that no poll can miss a change.
 
 A history says what clients did, not that there should have been more of them. So every change is written down
 where it happens, with its moment, and goes into the status and into the history.
@@ -17,7 +17,7 @@ MAX_CHANGES: Final = 100
 """Further ones are dropped: the first say all that a verdict needs."""
 
 HELD_UP_NS: Final = 1_000_000_000
-"""A process that is given no time for longer offers nothing worth speaking of."""
+"""A process stalled for this long counts as offering no load."""
 
 BY: Final = {
     "page": "on Locust's page",
@@ -29,7 +29,7 @@ BY: Final = {
 }
 
 
-class Witness:
+class ChangeLog:
     """Keeps the changes of one load. `clock` is the history's, in nanoseconds; `start_ns` is its 0."""
 
     def __init__(
@@ -41,13 +41,13 @@ class Witness:
         self._now = now
 
     def awake(self, due_ns: int) -> None:
-        """Told regularly by a process that wanted to go on at `due_ns`, and does so now."""
+        """Records a stall if the process woke much later than `due_ns`. Called regularly."""
         late_ns = self._clock() - due_ns
         if late_ns >= HELD_UP_NS and len(self.changes) < MAX_CHANGES // 2:
             self.note("heldUp", "machine", f"was held up for {late_ns / 1e9:.1f} s", late_ns)
 
-    def note(self, what: Any, by: Any, said: str, lasted_ns: int = 0) -> None:
-        """`said` goes on from "the load": `was stopped`. What and by whom are those of LoadChange."""
+    def note(self, what: Any, by: Any, description: str, lasted_ns: int = 0) -> None:
+        """Records a LoadChange. `description` continues "the load", as in `was stopped`."""
         # A shape may go on for ever, and must leave room for what others do.
         most = MAX_CHANGES // 2 if by == "plan" and what != "ended" else MAX_CHANGES
         if len(self.changes) >= most:
@@ -55,10 +55,12 @@ class Witness:
         time_ns = self._clock() - self._start_ns - lasted_ns
         now = self._now() - timedelta(microseconds=lasted_ns // 1000)
         wall_time = now.isoformat(timespec="microseconds").replace("+00:00", "Z")
-        message = f"the load {said} {BY[by]}, {time_ns / 1e9:.1f} s after its start (at {now:%H:%M:%S} UTC)"
+        message = (
+            f"the load {description} {BY[by]}, {time_ns / 1e9:.1f} s after its start (at {now:%H:%M:%S} UTC)"
+        )
         self.changes.append(LoadChange(what, by, time_ns, wall_time, message, lasted_ns))
 
     def events(self) -> Iterator[Event]:
-        """The changes as a history has them, in order."""
+        """Yields the changes as history events, in order."""
         for change in self.changes:
             yield Event("nemesis", "info", "load", None, msgspec.to_builtins(change), change.time_ns)

@@ -1,4 +1,4 @@
-"""One client: at home at one member, at most one operation open, every operation recorded.
+"""A client with a home member, which runs one operation at a time and records each.
 
 Its workload (`faultlab.load.workloads`) says how an operation is asked for and what an answer proves. What a
 refusal means for the history, or that no answer came, is decided here and nowhere else: fail it certainly
@@ -75,8 +75,8 @@ class _Refused(Exception):
     """The member has answered with an error."""
 
 
-class _Sending:
-    """One member's connection as a workload sees it, for one operation: a `Way`."""
+class _MemberChannel:
+    """The `Channel` through which a workload sends one operation to one member."""
 
     __slots__ = ("_connection", "_number", "term")
 
@@ -84,7 +84,7 @@ class _Sending:
         self._connection = connection
         self._number = number
         self.term: int | None = None
-        """Of the member, as its reply has it."""
+        """The term in the member's reply."""
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Any:
         """Sends the command once, under the operation's number if it has one."""
@@ -96,7 +96,7 @@ class _Sending:
 
 
 class _Result(NamedTuple):
-    """What sending an operation came to."""
+    """The result of sending an operation."""
 
     type: EventType
     member: PeerAddress
@@ -130,7 +130,7 @@ class Client:
         there are any, just what met such a refusal is sent again, and nothing else. `guide`: knows whom to
         send to instead of home. `clock` counts the time of `sleep`, in nanoseconds."""
         self.member = member
-        """Whom the next operation goes to."""
+        """The member that receives the next operation."""
         self._home = self._next_home = member
         self._members = {(each.host, each.client_port): each for each in (member, *members)}
         self._recorder = recorder
@@ -148,15 +148,15 @@ class Client:
         self._session: int | None = None
         self._number = 0
         self._gone_since_ns: int | None = None
-        """Since when nobody knows the name of the home."""
+        """When the home member's name stopped resolving."""
 
     def perform(self, operation: Invocation, intended_ns: int | None) -> Outcome:
-        """Has the operation done, once, and records both its ends, even if stopped meanwhile."""
-        self._settle_in()
+        """Performs the operation once and records its invocation and completion, even if interrupted."""
+        self._select_member()
         invoked_ns = self._recorder.invoke(self._process, operation, self.member.name, intended_ns)
         since_ns = invoked_ns if intended_ns is None else intended_ns
         try:
-            answer, attempts = self._have_done(operation)
+            answer, attempts = self._execute(operation)
         except BaseException:
             self._recorder.complete(
                 self._process, operation, "info", since_ns=since_ns, member=self.member.name, error=STOPPED
@@ -179,36 +179,36 @@ class Client:
         return Outcome(answer.type, answer.value, latency_ms, answer.error, answer.decided)
 
     def close(self) -> None:
-        self._hang_up()
+        self._disconnect()
         if self._guide:
             self._guide.close()
 
-    def move_house(self, member: PeerAddress) -> None:
-        """From the next operation on the client is at home at `member`."""
+    def set_home(self, member: PeerAddress) -> None:
+        """Makes `member` the home member, starting with the next operation."""
         self._next_home = member
 
-    def _settle_in(self) -> None:
+    def _select_member(self) -> None:
         if self._next_home is not self._home:
             self._home = self._next_home
             self._move(self._home)
         if self._guide:
-            self._move(self._guide.whom(self._home))
+            self._move(self._guide.target(self._home))
 
-    def _have_done(self, operation: Invocation) -> tuple[_Result, int]:
-        """What became of the operation, and how often it was sent."""
+    def _execute(self, operation: Invocation) -> tuple[_Result, int]:
+        """Sends the operation, retrying if allowed; returns the result and the number of attempts."""
         number: tuple[str, ...] = ()
         result = None
         if self._sessions and not operation.reads_only:
             number, result = self._next_number()
         result = result or self._send(operation, number)
         if self._sent_again:
-            return self._insist(operation, result)
+            return self._retry_refused(operation, result)
         if result.type == "info" and self._retry_limit_s and not operation.reads_only:
             return self._retry(operation, number, result)
         return result, 1
 
     def _next_number(self) -> tuple[tuple[str, ...], _Result | None]:
-        """What a write begins with to have the session's next number; a result where there is no session."""
+        """Returns the `REQ` prefix for the next write, or a failed result if no session can be opened."""
         if self._session is None:
             member = self.member
             try:
@@ -217,7 +217,7 @@ class Client:
                 self._go_home()
                 return (), _Result("fail", member, error=f"no session, so nothing was sent: {error}")
             if not isinstance(reply.value, int):
-                self._heed(str(reply.value))
+                self._handle_reply(str(reply.value))
                 return (), _Result("fail", member, error=str(reply.value))
             self._session, self._number = reply.value, 0
         self._number += 1
@@ -229,7 +229,7 @@ class Client:
         try:
             result = self._request(operation, number, self._connected(), member, self._timeout_s)
         except NotSent as refusal:
-            self._look_for_home(gone=isinstance(refusal, Gone))
+            self._replace_lost_home(gone=isinstance(refusal, Gone))
             self._go_home()
             return _Result("fail", member, error=str(refusal))
         except Indefinite as doubt:
@@ -237,11 +237,11 @@ class Client:
             return _Result("info", member, error=str(doubt))
         self._gone_since_ns = None
         if result.error and not result.decided:
-            self._heed(result.error)
+            self._handle_reply(result.error)
         return result
 
-    def _insist(self, operation: Invocation, result: _Result) -> tuple[_Result, int]:
-        """Sends it again as long as it is refused for what is soon over; the end of it, and how often."""
+    def _retry_refused(self, operation: Invocation, result: _Result) -> tuple[_Result, int]:
+        """Resends while the refusal is transient; returns the result and the number of attempts."""
         deadline_ns = self._clock() + int(self._retry_limit_s * 1e9)
         attempts = 1
         while (result.error or "").partition(" ")[0] in self._sent_again and self._clock() < deadline_ns:
@@ -260,15 +260,15 @@ class Client:
         member: PeerAddress,
         timeout_s: float,
     ) -> _Result:
-        """Has the workload ask for it once; what the reply proves about this one time."""
-        way = _Sending(connection, number)
+        """Sends one attempt through the workload and classifies the reply."""
+        channel = _MemberChannel(connection, number)
         try:
-            answer = self._mixture.perform(way, operation, timeout_s)
+            answer = self._mixture.perform(channel, operation, timeout_s)
         except _Refused as refusal:
             error = str(refusal)
             unsure = error.partition(" ")[0] in INDEFINITE_ERRORS
-            return _Result("info" if unsure else "fail", member, None, error, way.term)
-        return _Result(answer.type, member, answer.value, answer.error, way.term, answer.type != "info")
+            return _Result("info" if unsure else "fail", member, None, error, channel.term)
+        return _Result(answer.type, member, answer.value, answer.error, channel.term, answer.type != "info")
 
     def _retry(self, operation: Invocation, number: tuple[str, ...], doubt: _Result) -> tuple[_Result, int]:
         """Asks one member after another what became of it; the answer, and how often it was sent."""
@@ -317,7 +317,7 @@ class Client:
             self._connection = self._connect(self.member, self._timeout_s)
         return self._connection
 
-    def _heed(self, error: str) -> None:
+    def _handle_reply(self, error: str) -> None:
         """Does what an error reply asks for."""
         code, _, rest = error.partition(" ")
         if code == "MOVED":
@@ -332,7 +332,7 @@ class Client:
         host, _, port = target.rpartition(" ")[2].rpartition(":")
         return self._members.get((host, int(port))) if port.isdigit() else None
 
-    def _look_for_home(self, *, gone: bool) -> None:
+    def _replace_lost_home(self, *, gone: bool) -> None:
         """Where any member takes any request, a client whose home has left for good moves to the next one."""
         if not gone or not self._sent_again or self.member is not self._home:
             return
@@ -344,17 +344,17 @@ class Client:
             self._gone_since_ns = None
 
     def _go_home(self) -> None:
-        """The connection is not good any more."""
-        self._hang_up()
+        """Drops the broken connection and returns to the home member."""
+        self._disconnect()
         self.member = self._home
 
     def _move(self, member: PeerAddress) -> None:
         """The next operation goes to `member`, over a connection of its own."""
         if member is not self.member:
-            self._hang_up()
+            self._disconnect()
             self.member = member
 
-    def _hang_up(self) -> None:
+    def _disconnect(self) -> None:
         if self._connection:
             self._connection.close()
             self._connection = None

@@ -1,4 +1,4 @@
-"""Knows the load of one pod as a whole: one process with its users, or a master with its workers.
+"""Coordinates one pod's load: one process with its users, or a master with its workers.
 
 With workers, Locust's master holds the page and tells the workers what to do; they report what they counted
 twice a second by a message of their own, since Locust's statistics know nothing of `info`.
@@ -36,7 +36,7 @@ from faultlab.contract.load import (
 )
 from faultlab.contract.load_timeline import ErrorCount
 from faultlab.history.events import Event, encode_event
-from faultlab.load.change_log import Witness
+from faultlab.load.change_log import ChangeLog
 from faultlab.load.main import problem_of
 from faultlab.load.recorder import merge_paces, merge_windows
 from faultlab.load.reports import WorkerReport, failed_if_dead, report_of
@@ -54,25 +54,25 @@ LINES_AT_ONCE = 1000
 
 
 class Coordinator:
-    """Knows the run as a whole: this process's part, or the workers' reports."""
+    """Controls the whole load, through the local worker or through the workers' reports."""
 
     def __init__(self, config: LoadConfig, start_ns: int) -> None:
         self.worker: Worker | None = None
         self.environment: Environment | None = None
         self._config = config
         self._start_ns = start_ns
-        self._witness = Witness(start_ns, time.monotonic_ns)
-        self._told = LoadOffer(config.users, config.arrival)
+        self._change_log = ChangeLog(start_ns, time.monotonic_ns)
+        self._offer = LoadOffer(config.users, config.arrival)
         self._users_wanted = config.users
         self._reports: dict[str, WorkerReport] = {}
         self._finishing = False
         self._closing = False
         self._times = 1.0
-        """By which the load's shape multiplies it now."""
+        """The current multiplier of the load's shape."""
         self._base_users = config.users
-        """What the shape multiplies: the users that were last asked for by anybody else."""
+        """The user count that the shape multiplies: the last one requested from outside."""
         self.begun_ns: int | None = None
-        """When the lab had shape and stop conditions count."""
+        """When the lab started the shape and the stop conditions."""
         self._ended = ""
         """Which stop condition was met."""
         self._ticks = AllTicks(config.workers)
@@ -119,10 +119,10 @@ class Coordinator:
     @property
     def rate(self) -> float | None:
         """The operations a second that are due now; None where replies set the pace."""
-        wanted = self._told.arrival.rate if self._told.arrival else None
+        wanted = self._offer.arrival.rate if self._offer.arrival else None
         if wanted is None:
             return None
-        return self._times * (min(wanted, self._told.at_most) if self._told.at_most else wanted)
+        return self._times * (min(wanted, self._offer.at_most) if self._offer.at_most else wanted)
 
     @property
     def stopped(self) -> bool:
@@ -132,23 +132,23 @@ class Coordinator:
 
     @property
     def phase(self) -> LoadPhase:
-        """What the load is at."""
+        """The phase of the whole load."""
         phase: LoadPhase = self._phase(self._phases())
         return phase
 
     @property
     def users(self) -> int:
-        """Clients that are at work."""
+        """The number of running clients."""
         return getattr(self.environment and self.environment.runner, "user_count", 0) or 0
 
     @property
     def changes(self) -> Sequence[LoadChange]:
-        """Whatever changed the load so far, in order."""
-        return self._witness.changes
+        """The changes to the load so far, in order."""
+        return self._change_log.changes
 
     @property
     def now_ms(self) -> int:
-        """Since 1970."""
+        """The Unix time in milliseconds."""
         return _now_ms()
 
     @property
@@ -160,29 +160,29 @@ class Coordinator:
         """Why the offer cannot be followed, None where it can."""
         if offer.at_most is not None and offer.at_most <= 0:
             return "atMost must be above 0 operations/s"
-        users = self._told.users if offer.users is None else offer.users
-        arrival = offer.arrival or self._told.arrival or self._config.arrival
+        users = self._offer.users if offer.users is None else offer.users
+        arrival = offer.arrival or self._offer.arrival or self._config.arrival
         return problem_of(msgspec.structs.replace(self._config, users=users or 0, arrival=arrival))
 
     def offer(self, offer: LoadOffer) -> bool:
-        """Does as the lab tells it, once however often it does; False once the load ends."""
+        """Applies the lab's offer idempotently; returns False once the load is ending."""
         if self._finishing or self._ended:
             return False
-        told = LoadOffer(
-            offer.users or self._told.users,
-            offer.arrival or self._told.arrival,
-            offer.at_most or self._told.at_most,
-            offer.begin or self._told.begin,
+        merged = LoadOffer(
+            offer.users or self._offer.users,
+            offer.arrival or self._offer.arrival,
+            offer.at_most or self._offer.at_most,
+            offer.begin or self._offer.begin,
         )
-        if told == self._told:
+        if merged == self._offer:
             return True
         by, before = "lab" if offer.at_most else "spec", self.rate
-        self._told = told
-        if told.begin and self.begun_ns is None:
+        self._offer = merged
+        if merged.begin and self.begun_ns is None:
             self.begun_ns = time.monotonic_ns()
         if self.rate != before:
             why = "" if by == "spec" else " (this machine did not manage more)"
-            self._witness.note("rate", by, f"was changed from {_rate(before)} to {_rate(self.rate)}{why}")
+            self._change_log.note("rate", by, f"was changed from {_rate(before)} to {_rate(self.rate)}{why}")
             self._follow()
         if offer.users is not None:
             self.users_asked(offer.users, by)
@@ -190,27 +190,27 @@ class Coordinator:
         return True
 
     def users_asked(self, users: int, by: str) -> None:
-        """Somebody wants so many users from now on; Locust has not begun with it."""
+        """Records a requested user count before Locust applies it."""
         runner = self.environment and self.environment.runner
         if self._finishing or runner is None:
             return
         if by != "plan":
             self._base_users = users
         if runner.state not in (STATE_RUNNING, STATE_SPAWNING):
-            self._witness.note("started", by, f"was started again with {users} users")
+            self._change_log.note("started", by, f"was started again with {users} users")
         elif users != self._users_wanted:
-            self._witness.note("users", by, f"was changed from {self._users_wanted} to {users} users")
+            self._change_log.note("users", by, f"was changed from {self._users_wanted} to {users} users")
         self._users_wanted = users
 
     def stopping(self) -> None:
         """Locust stops its users. The lab never asks it to: it lets them end by themselves."""
         if not self._finishing:
-            self._witness.note("stopped", "page" if has_request_context() else "locust", "was stopped")
+            self._change_log.note("stopped", "page" if has_request_context() else "locust", "was stopped")
 
     def statistics_reset(self) -> None:
         """Locust's numbers begin at 0 again, and say nothing of what was before."""
         if not self._finishing:
-            self._witness.note("statistics", "page", "had its statistics reset")
+            self._change_log.note("statistics", "page", "had its statistics reset")
 
     def status(self) -> LoadStatus:
         reports = self.reports()
@@ -234,9 +234,9 @@ class Coordinator:
             unread=sum(report.unread for report in reports),
             users_wanted=self._users_wanted,
             offered_per_second=self.rate,
-            told=self._told,
+            told=self._offer,
             pace=merge_paces([report.pace for report in reports]),
-            changes=tuple(self._witness.changes),
+            changes=tuple(self._change_log.changes),
             busy=sum(report.busy for report in reports),
             times=round(self._times, 3) if self._config.shape else None,
             ended=self._ended,
@@ -245,13 +245,13 @@ class Coordinator:
         )
 
     def ticks(self) -> list[Tick]:
-        """Those that are over since this was last asked, of all workers together."""
+        """Returns the ticks completed since the last call, summed over all workers."""
         if self._ticker:
             self._ticks.add(self._ticker.over())
         return self._ticks.over(self.now_ms)
 
     def errors(self) -> list[ErrorCount]:
-        """Since the load's start."""
+        """Returns the error counts since the load started."""
         ahead_ms = _now_ms() - time.monotonic_ns() // 1_000_000
         own = [self.worker.recorder.errors.totals()] if self.worker else []
         return errors.together([*own, *(report.errors for report in self._reports.values())], ahead_ms)
@@ -261,11 +261,11 @@ class Coordinator:
         if self.worker:
             self.worker.recorder.flush()
         parts = [history_path(self._config.data_dir, worker) for worker in range(self._config.workers)]
-        if len(parts) == 1 and not self._witness.changes:
+        if len(parts) == 1 and not self._change_log.changes:
             yield from _chunks(parts[0])
             return
         streams: list[Iterable[Event]] = [_whole_events(part) for part in parts if part.exists()]
-        events = heapq.merge(*streams, self._witness.events(), key=lambda event: event.time)
+        events = heapq.merge(*streams, self._change_log.events(), key=lambda event: event.time)
         while lines := b"".join(encode_event(event) + b"\n" for event in islice(events, LINES_AT_ONCE)):
             yield lines
 
@@ -283,7 +283,7 @@ class Coordinator:
         return "running" if any(phase == "running" for phase in phases) else "starting"
 
     def _start(self, users: int) -> None:
-        """Has Locust run so many users once its workers are there: those just stopped are away a while."""
+        """Starts the users once all workers are connected; stopped workers take a moment to return."""
         runner = self.environment and self.environment.runner
         while isinstance(runner, MasterRunner) and runner.worker_count < self._config.workers:
             gevent.sleep(WORKERS_AGAIN_S)
@@ -291,13 +291,13 @@ class Coordinator:
             runner.start(users, users)
 
     def _watch(self) -> None:
-        """Operations under way seem to go on while the process is held up: only the process knows better."""
+        """Watches for failure and for process stalls, which a history cannot tell from slow operations."""
         while not self._finishing:
             due_ns = time.monotonic_ns() + int(WATCH_S * 1e9)
             gevent.sleep(WATCH_S)
             phase = self.phase
             if phase == "running":
-                self._witness.awake(due_ns)
+                self._change_log.awake(due_ns)
             elif phase == "failed":
                 log.error("the load ends: %s", self.status().message)
                 if self.environment and isinstance(self.environment.runner, MasterRunner):
@@ -306,7 +306,7 @@ class Coordinator:
                 return
 
     def multiply(self, times: float) -> None:
-        """Offers so many times the load from now on."""
+        """Sets the load's multiplier."""
         if times == self._times:
             return
         before, self._times = self.rate, times
@@ -320,16 +320,16 @@ class Coordinator:
                 gevent.spawn(self._start, users)
             return
         if note:
-            self._witness.note("rate", "plan", f"was changed from {_rate(before)} to {_rate(self.rate)}")
+            self._change_log.note("rate", "plan", f"was changed from {_rate(before)} to {_rate(self.rate)}")
         if self.worker:
             self.worker.steer(self.rate)
         elif self.environment and self.environment.runner:
             self.environment.runner.send_message("faultlab-steer", {"rate": self.rate})
 
     def end(self, why: str) -> None:
-        """A load of a run only stops: faults may stand, and then not every key could be read once more."""
+        """Ends the load. In a scenario it only drains, since active faults could break the final read."""
         self._ended = why
-        self._witness.note("ended", "plan", f"ended {why},")
+        self._change_log.note("ended", "plan", f"ended {why},")
         if not self._config.held_back:
             self.finish()
         elif self.worker:
@@ -338,7 +338,7 @@ class Coordinator:
             self.environment.runner.send_message("faultlab-drain")
 
     def _end_without_page(self) -> None:
-        """With a page the process stays, to be asked why its load has failed."""
+        """Quits a headless load. With a page the process stays up to report the failure."""
         if self.environment and self.environment.web_ui is None and self.environment.runner:
             self.environment.process_exit_code = 1
             self.environment.runner.quit()
@@ -353,7 +353,7 @@ class Coordinator:
         return [self.worker.phase] if self.worker else [report.phase for report in self.reports()]
 
     def reports(self) -> list[WorkerReport]:
-        """Of all workers, as far as they have told of themselves."""
+        """Returns the latest report of each worker that has sent one."""
         return [report_of(self.worker)] if self.worker else list(map(failed_if_dead, self._reports.values()))
 
     def _report_forever(self, runner: WorkerRunner) -> None:

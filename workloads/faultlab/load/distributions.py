@@ -1,4 +1,4 @@
-"""Which key comes next: the table of distributions, each a class here and a line there.
+"""The key distributions and their registry.
 
 They draw numbers from the one generator that the load has (`mixture.py`); what the keys are called is the
 keyspace's business. All follows from the seed, and with `moving` from the time. A process of a load knows
@@ -15,7 +15,7 @@ from faultlab.contract.load import Distribution, Keys
 from faultlab.load.weighted_choice import chooser
 
 GOLDEN: Final = 0.618033988749895
-"""Going on by this part of a circle, one comes to places that are far from all of the last ones."""
+"""Steps of this fraction of a circle land far from all recent positions."""
 
 
 class Draw(Protocol):
@@ -57,7 +57,7 @@ class HotSpot:
         return self._random.randrange(keys.count)
 
     def _first(self, _at_s: float) -> int:
-        """Of the hot keys."""
+        """Returns the number of the first hot key."""
         return 0
 
 

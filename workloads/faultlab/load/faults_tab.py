@@ -24,7 +24,7 @@ _TYPES: Final = {"js": "text/javascript", "css": "text/css"}
 
 
 class FaultsTab:
-    """Made once Locust has its page."""
+    """Adds the tab and its routes to Locust's page."""
 
     def __init__(self, coordinator: Coordinator, web_ui: WebUI) -> None:
         self._coordinator = coordinator
@@ -34,7 +34,7 @@ class FaultsTab:
         gevent.spawn(self._draw)
 
     def _draw(self) -> None:
-        """Keeps the timeline, whether somebody looks at it or not."""
+        """Updates the timeline, whether or not the tab is open."""
         coordinator = self._coordinator
         while True:
             gevent.sleep(TICK_MS / 1000)
@@ -49,7 +49,7 @@ class FaultsTab:
                 users=coordinator.users,
                 offered_per_second=None if rate is None else round(rate, 1),
             )
-            self._timeline.look(load, coordinator.changes, coordinator.start_ms)
+            self._timeline.add_load(load, coordinator.changes, coordinator.start_ms)
 
     def _add_routes(self, app: Flask) -> None:
         pages = resources.files("faultlab.load").joinpath("page")
@@ -57,7 +57,7 @@ class FaultsTab:
 
         @app.after_request
         def add_script(response: Response) -> Response:
-            """Without it the tab would be there and stay empty."""
+            """Injects the script that fills the tab."""
             if (
                 request.path.endswith("/")
                 and response.mimetype == "text/html"
@@ -81,11 +81,11 @@ class FaultsTab:
             return Response(msgspec.json.encode(news), mimetype="application/json")
 
         @app.post("/faultlab/lab")
-        def hear() -> Response:
+        def add_news() -> Response:
             if (request.content_length or 0) > MOST_NEWS_BYTES:
                 return Response(f"at most {MOST_NEWS_BYTES} bytes at a time\n", status=413)
             try:
-                self._timeline.hear(msgspec.json.decode(request.get_data(), type=LabNews))
+                self._timeline.add_news(msgspec.json.decode(request.get_data(), type=LabNews))
             except msgspec.DecodeError as error:
                 return Response(f"not a LabNews: {error}\n", status=400)
             return Response("{}", status=202, mimetype="application/json")

@@ -14,7 +14,7 @@ from faultlab.load.client import Client
 from faultlab.load.workloads.contract import Invocation
 
 LIMIT_S: Final = 20.0
-"""After that it ends, whatever is left."""
+"""The time limit of the final read."""
 RETRY_S: Final = 0.1
 READERS: Final = 16
 KEYS_OF_ONE: Final = 500
@@ -25,13 +25,13 @@ Together = Callable[[Sequence[Callable[[], None]]], None]
 
 
 def one_by_one(tasks: Sequence[Callable[[], None]]) -> None:
-    """A `Together` for who has no event loop."""
+    """Runs the tasks sequentially, for callers without an event loop."""
     for task in tasks:
         task()
 
 
 class FinalRead:
-    """Reads; `unread` are the keys that could not be read in time."""
+    """Reads every key; `unread` counts those not read in time."""
 
     def __init__(
         self,
@@ -57,7 +57,7 @@ class FinalRead:
         together([partial(self._read, *stretch) for stretch in pairwise(ends)])
 
     def _read(self, begin: int, end: int) -> None:
-        """One reader's stretch."""
+        """Reads one reader's range of keys."""
         clients = self._clients()
         try:
             for number in range(begin, end):

@@ -1,4 +1,4 @@
-"""What Locust runs: the user class, and the lab's routes beside Locust's own page."""
+"""The locustfile: the user class, and the lab's routes beside Locust's own page."""
 
 import logging
 import os
@@ -28,7 +28,7 @@ PAUSE_AFTER_FAILURE_S = 0.05
 """A closed loop over a member that refuses at once would otherwise spin."""
 
 TURN_S = 0.25
-"""So soon a user that is to stop does."""
+"""The longest time before a user notices that it should stop."""
 PROTOCOL = DIALECTS[CONFIG.speaks].protocol
 
 coordinator = Coordinator(CONFIG, START_NS)
@@ -77,17 +77,17 @@ class MemberUser(User):
                 gevent.sleep(PAUSE_AFTER_FAILURE_S)
 
 
-def _tell_successes() -> None:
+def _flush_successes() -> None:
     while True:
         gevent.sleep(EVERY_S)
-        successes.tell()
+        successes.flush()
 
 
 @events.init.add_listener
 def _on_init(environment: Environment, **_: Any) -> None:
     global successes
     successes = Successes(environment.stats, PROTOCOL, time.time)
-    gevent.spawn(_tell_successes)
+    gevent.spawn(_flush_successes)
     coordinator.attach(environment)
     if environment.web_ui is None:
         return
@@ -97,8 +97,8 @@ def _on_init(environment: Environment, **_: Any) -> None:
     environment.events.reset_stats.add_listener(lambda **_: coordinator.statistics_reset())
 
     @app.after_request
-    def hear(response: Response) -> Response:
-        """Locust has an event for users that are there, and none for how many somebody asked for."""
+    def record_user_count(response: Response) -> Response:
+        """Records the requested user count, for which Locust has no event."""
         if request.path.endswith("/swarm") and (response.get_json(silent=True) or {}).get("success"):
             coordinator.users_asked(int(request.form["user_count"]), "page")
         return response
@@ -132,6 +132,6 @@ def _on_init(environment: Environment, **_: Any) -> None:
 @events.quitting.add_listener
 def _on_quitting(environment: Environment, **_: Any) -> None:
     """Without a page nobody posts to /faultlab/finish: the end of Locust's run is the end of the load."""
-    successes.tell()
+    successes.flush()
     if coordinator.worker and environment.parsed_options and environment.parsed_options.headless:
         coordinator.finish()

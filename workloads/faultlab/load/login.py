@@ -1,4 +1,4 @@
-"""Whom clients log in as, where the members ask for it."""
+"""The credentials that clients log in with."""
 
 from pathlib import Path
 from typing import NamedTuple
@@ -14,7 +14,8 @@ class Login(NamedTuple):
 
 
 def read_login(config: LoadConfig) -> Login | None:
-    """From the files of `login_dir`, None where there is none; raises OSError where they cannot be read."""
+    """Reads the login from `login_dir`, None where there is none; raises OSError where they cannot be
+    read."""
     if config.login_dir is None:
         return None
     folder = Path(config.login_dir)

@@ -58,7 +58,7 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def problem_of(config: LoadConfig) -> str | None:
-    """What makes a well-formed configuration unusable, or None."""
+    """Returns why a well-formed configuration is unusable, or None."""
     if not config.members:
         return "members is empty; name at least one"
     if config.users < 1 or config.workers < 1 or config.keys.count < 1:

@@ -1,4 +1,4 @@
-"""What the next operation is: its kind by the mix, its key by the distribution, all from one seed.
+"""Draws the next operation: its kind by the mix, its key by the distribution, all from one seed.
 
 What can be drawn is in the table of workloads; nothing here knows an operation but the read.
 """
@@ -14,7 +14,7 @@ from faultlab.history.events import Event
 from faultlab.load.distributions import DISTRIBUTIONS
 from faultlab.load.weighted_choice import chooser
 from faultlab.load.workloads import WORKLOADS
-from faultlab.load.workloads.contract import READ, Answer, Invocation, Keyspace, Way, Workload
+from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, Keyspace, Workload
 
 
 class Mixture:
@@ -70,9 +70,9 @@ class Mixture:
         }
         return [Invocation(READ, key, None, changed[key]) for key in sorted(changed)]
 
-    def perform(self, way: Way, operation: Invocation, timeout_s: float) -> Answer:
-        """Has the operation's workload ask for it, once."""
-        return self._workloads[operation.type].perform(way, operation, timeout_s)
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        """Sends the operation once through its workload."""
+        return self._workloads[operation.type].perform(channel, operation, timeout_s)
 
     def _read(self) -> Workload:
         if len(self._mixed) == 1:

@@ -1,4 +1,4 @@
-"""What a load does by itself as time passes: its shape, and the conditions that end it. Pure."""
+"""Evaluates a load's shape and stop conditions over time. Pure."""
 
 from math import cos, pi
 from typing import Final
@@ -6,13 +6,13 @@ from typing import Final
 from faultlab.contract.load import LoadPace, Shape, Stop
 
 MEASURED_S: Final = 2.5
-"""How much of the load has to be looked at before errors or latency can end it."""
+"""The minimum measurement time before errors or latency can end the load."""
 FEWEST: Final = 20
-"""Operations, likewise."""
+"""The minimum number of operations in that measurement."""
 
 
 def times_at(shape: Shape | None, at_ms: float) -> float:
-    """How many times the load is to be offered so long after the shape has begun."""
+    """Returns the load's multiplier at `at_ms` into the shape."""
     if shape is None or at_ms < 0:
         return 1.0
     if shape.spikes is not None:
@@ -32,7 +32,7 @@ def times_at(shape: Shape | None, at_ms: float) -> float:
 
 
 def why_ended(stop: Stop | None, at_ms: float, operations: int, pace: LoadPace | None) -> str:
-    """Which condition is met so long after they began to count; empty while none is."""
+    """Describes the stop condition met at `at_ms`; empty if none is."""
     if stop is None:
         return ""
     if stop.after_ms is not None and at_ms >= stop.after_ms:
@@ -50,7 +50,7 @@ def why_ended(stop: Stop | None, at_ms: float, operations: int, pace: LoadPace |
 
 
 def problem_of(shape: Shape | None, stop: Stop | None) -> str | None:
-    """What makes a plan unusable, or None."""
+    """Returns why a plan is unusable, or None."""
     if shape is not None:
         kinds = [shape.steps, shape.spikes, shape.waves]
         if sum(map(bool, kinds)) != 1:

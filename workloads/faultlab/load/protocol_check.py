@@ -1,4 +1,4 @@
-"""Finds out whether the members speak what the load was told.
+"""Checks that the members speak the configured protocol.
 
 Most servers close a connection unanswered where they are spoken to in another protocol, and so does one that
 is just ending. So a member that answers wrongly ends the load at once, and one that hangs up gets a moment.
@@ -9,38 +9,38 @@ from collections.abc import Callable
 from typing import Final
 
 from faultlab.contract.member import PeerAddress
-from faultlab.load.dialects.contract import Connect, Connected, NotAsSaid, NotSent, Unanswered
+from faultlab.load.dialects.contract import Connect, Connected, Misconfigured, NotSent, Unanswered
 
 SILENT_NS: Final = 3_000_000_000
 """For how long a member may hang up on everybody from the load's start."""
 
 
-class Understanding:
-    """Makes the ways to all members for one process of a load."""
+class ProtocolCheck:
+    """Opens the connections of one load process and detects protocol mismatches."""
 
     def __init__(self, connect: Connect, give_up: Callable[[str], None], clock: Callable[[], int]) -> None:
-        """`give_up` is told why the load makes no sense; `clock` returns nanoseconds."""
+        """`give_up` receives the reason for aborting the load; `clock` returns nanoseconds."""
         self._connect = connect
         self._give_up = give_up
         self._clock = clock
-        self._understood: set[str] = set()
+        self._verified: set[str] = set()
         self._silent_since: dict[str, int] = {}
 
     def connect(self, member: PeerAddress, timeout_s: float) -> Connected:
-        """A `Connect`."""
+        """Connects to a member, and aborts the load on a protocol mismatch."""
         try:
-            way = self._connect(member, timeout_s)
+            connection = self._connect(member, timeout_s)
         except NotSent as error:
-            if member.name not in self._understood:
-                self._wonder(member.name, error)
+            if member.name not in self._verified:
+                self._check_failure(member.name, error)
             raise
-        self._understood.add(member.name)
-        return way
+        self._verified.add(member.name)
+        return connection
 
-    def _wonder(self, member: str, error: NotSent) -> None:
+    def _check_failure(self, member: str, error: NotSent) -> None:
         if not isinstance(error, Unanswered):
             self._silent_since.pop(member, None)
         elif self._clock() - self._silent_since.setdefault(member, self._clock()) >= SILENT_NS:
             self._give_up(str(error))
-        if isinstance(error, NotAsSaid):
+        if isinstance(error, Misconfigured):
             self._give_up(str(error))

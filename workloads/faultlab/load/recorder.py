@@ -19,18 +19,18 @@ from faultlab.load.stats.errors import Errors
 from faultlab.load.workloads.contract import Invocation
 
 BUSY = "BUSY"
-"""The code of an error: what was asked for did not happen, because there was too much of everything."""
+"""The error code for a request rejected because of overload."""
 BUFFER = 256 * 1024
-"""Bytes of the history that wait to be written; who reads it has them written before."""
+"""The size of the history's write buffer in bytes; readers flush it first."""
 FORGET_EVERY = 256
-"""Completions; nobody reads old ones, they only take room."""
+"""The number of completions between prunings of old ones."""
 WINDOW_NS = 1_000_000_000
 PACE_NS = 3 * WINDOW_NS
-"""Over how long it is measured what comes of a load: one bad second is no measure of a machine."""
+"""The throughput window: one bad second says little about a machine."""
 
 
 class Completion(msgspec.Struct, gc=False):
-    """Ten thousands are kept, so that Python's collector is not to look at them."""
+    """A completed operation. Tens of thousands are kept, so the garbage collector does not track them."""
 
     at_ns: int
     outcome: EventType
@@ -57,10 +57,10 @@ class Recorder:
         """Operations invoked and not completed."""
         self.totals = {"ok": 0, "fail": 0, "info": 0}
         self.busy = 0
-        """Of those that failed: refused for want of capacity."""
+        """The number of failures caused by overload."""
         self.errors = Errors()
         self.latencies = [0] * (len(LATENCY_BOUNDS_S) + 1)
-        """Of what was answered well, as LoadStatus has them."""
+        """The latency histogram of ok operations, in the buckets of LoadStatus."""
         self.latency_sum_s = 0.0
         self.first_completion_ns: int | None = None
         self._completions: deque[Completion] = deque()
@@ -118,9 +118,9 @@ class Recorder:
         if not len(self._completions) % FORGET_EVERY:
             self._forget(now_ns)
         if self._file:
-            f, key, asked, _ = operation
-            told = value if outcome == "ok" else asked
-            event = Event(process, outcome, f, key, told, now_ns - self._start_ns, None, 0, term, member)
+            f, key, argument, _ = operation
+            recorded = value if outcome == "ok" else argument
+            event = Event(process, outcome, f, key, recorded, now_ns - self._start_ns, None, 0, term, member)
             if error is not None:
                 event.error = error
             if attempts != 1:
@@ -129,12 +129,12 @@ class Recorder:
         return latency_ms
 
     def note(self, event: Event) -> None:
-        """Writes something down that is no operation, now."""
+        """Records an event that is not an operation."""
         if self._file:
             self._file.write(encode_event(event) + b"\n")
 
     def pace(self, since_ns: int) -> LoadPace | None:
-        """Of the last PACE_NS, but for what was before `since_ns`; None where that is still to come."""
+        """Measures the last PACE_NS, starting no earlier than `since_ns`; None if that is in the future."""
         now_ns = self._clock()
         from_ns = max(since_ns, now_ns - PACE_NS)
         if from_ns >= now_ns:
@@ -151,11 +151,11 @@ class Recorder:
         )
 
     def completed_between(self, from_ns: int, to_ns: int) -> list[Completion]:
-        """From the first moment on, up to the second; the latest first. Kept for PACE_NS."""
+        """Returns the completions in [from_ns, to_ns), latest first. Kept for PACE_NS."""
         return [completion for completion in self._completed_since(from_ns) if completion.at_ns < to_ns]
 
     def window(self) -> LoadWindow:
-        """The last second."""
+        """Summarizes the last second."""
         now_ns = self._clock()
         self._forget(now_ns)
         completions = self._completed_since(now_ns - WINDOW_NS)
@@ -196,7 +196,7 @@ class Recorder:
 
 
 def percentile(sorted_values: list[float], fraction: float) -> float | None:
-    """None of nothing."""
+    """Returns a percentile, or None for an empty list."""
     if not sorted_values:
         return None
     return round(sorted_values[min(int(len(sorted_values) * fraction), len(sorted_values) - 1)], 3)
@@ -218,7 +218,7 @@ def merge_windows(windows: list[LoadWindow]) -> LoadWindow:
 
 
 def merge_paces(paces: list[LoadPace | None]) -> LoadPace | None:
-    """Those of several workers as one; None until each has one."""
+    """Merges the workers' throughput; None until each has a measurement."""
     known = [pace for pace in paces if pace is not None]
     if not known or len(known) < len(paces):
         return None

@@ -1,4 +1,4 @@
-"""What a worker tells the master of itself, twice a second."""
+"""The reports that workers send to the master twice a second."""
 
 import os
 
@@ -11,7 +11,7 @@ from faultlab.load.worker import Worker
 
 
 class WorkerReport(msgspec.Struct):
-    """What a worker tells the master of itself."""
+    """A worker's phase and counters."""
 
     phase: str
     totals: dict[str, int]
@@ -25,7 +25,7 @@ class WorkerReport(msgspec.Struct):
     problem: str = ""
     """Why its phase is `failed`."""
     ticks: list[Tick] = []
-    """Those that have ended since its last report."""
+    """The ticks completed since the last report."""
     errors: list[ErrorTotal] = []
     latencies: list[int] = []
     latency_sum_s: float = 0.0
@@ -33,7 +33,7 @@ class WorkerReport(msgspec.Struct):
 
 
 def report_of(worker: Worker) -> WorkerReport:
-    """As it is now; without ticks and errors, which only the Faults tab wants."""
+    """Builds a current report, without ticks and errors, which only the Faults tab wants."""
     recorder = worker.recorder
     return WorkerReport(
         worker.phase,

@@ -1,4 +1,4 @@
-"""When operations start.
+"""Schedules the start of operations.
 
 At a constant rate arrivals stand on a schedule that replies do not slow (an open system), and each
 is handed to the next user that is free: a user stuck behind a cut takes nobody else's turn away.
@@ -35,7 +35,7 @@ class Schedule:
         """Counts the changes of the rate: a time that was taken before one does not stand any more."""
 
     def follow(self, rate: float | None, now_ns: int) -> None:
-        """From now on so many arrivals a second of all workers together; None: each caller's own pace.
+        """Sets the arrivals per second over all workers; None selects a closed loop.
 
         What is overdue is given up, since it was due at a rate that is not wanted any more.
         """

@@ -1,4 +1,4 @@
-"""Has a load follow its own shape, and ends it where one of its stop conditions is met."""
+"""Applies a load's shape, and ends the load when a stop condition is met."""
 
 import time
 from typing import Final, Protocol
@@ -10,7 +10,7 @@ from faultlab.load.plan import times_at, why_ended
 from faultlab.load.recorder import merge_paces
 from faultlab.load.reports import WorkerReport
 
-LOOK_S: Final = 0.25
+POLL_S: Final = 0.25
 
 
 class Steered(Protocol):
@@ -29,7 +29,7 @@ class Steered(Protocol):
 
 
 class Steering:
-    """Of one load; `run` until it ends."""
+    """Steers one load until it ends."""
 
     def __init__(self, load: Steered, config: LoadConfig) -> None:
         self._load = load
@@ -39,7 +39,7 @@ class Steering:
         """While the load is stopped on Locust's page time goes on, and nothing is changed."""
         load, config = self._load, self._config
         while load.phase not in ("finishing", "finished", "failed"):
-            gevent.sleep(LOOK_S)
+            gevent.sleep(POLL_S)
             if load.phase != "running":
                 continue
             reports = load.reports()

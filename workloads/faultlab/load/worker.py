@@ -1,4 +1,4 @@
-"""What one process does of a load: clients under way, the end, and the final read."""
+"""One load process: its clients, draining and the final read."""
 
 import time
 from collections.abc import Callable
@@ -17,15 +17,15 @@ from faultlab.load.dialects.contract import Connect
 from faultlab.load.final_read import FinalRead, Together, one_by_one
 from faultlab.load.login import read_login
 from faultlab.load.mixture import Mixture
-from faultlab.load.protocol_check import Understanding
+from faultlab.load.protocol_check import ProtocolCheck
 from faultlab.load.recorder import Recorder
 from faultlab.load.schedule import Schedule
 from faultlab.load.workloads.contract import Invocation
 
 LONGEST_SLEEP_S = 0.25
-"""Before a client that waits for its turn looks whether it still is its turn."""
+"""How often a waiting client checks whether the schedule has changed."""
 SETTLED_AFTER_NS = 1_000_000_000
-"""After a change of the rate or the users: connections are made and queues shrink, which is no measure."""
+"""The time excluded from measurement after a change of rate or users, while queues settle."""
 
 WorkerPhase = Literal["starting", "running", "finishing", "finished", "failed"]
 
@@ -36,7 +36,7 @@ def history_path(data_dir: str, worker: int) -> Path:
 
 
 class Worker:
-    """What the users of one process share. `sleep` is the event loop's (gevent's in production)."""
+    """The state shared by the users of one process. `sleep` is the event loop's (gevent's in production)."""
 
     def __init__(
         self,
@@ -50,15 +50,14 @@ class Worker:
         connect: Connect | None = None,
         together: Together = one_by_one,
     ) -> None:
-        """`clock` counts the time of `sleep`, in nanoseconds; `connect` makes a way to a member, that of what
-        the members speak unless another is given; `together` runs the readers of the final read. Raises
-        OSError where the login cannot be read."""
+        """`clock` counts the time of `sleep`, in nanoseconds; `connect` overrides the dialect's connector;
+        `together` runs the readers of the final read. Raises OSError where the login cannot be read."""
         self._config = config
         self._clock = clock
         self._dialect = DIALECTS[config.speaks]
         self._login = read_login(config)
         connect = connect or self._dialect.connect(config, self._login)
-        self._connect: Connect = Understanding(connect, self._give_up, clock).connect
+        self._connect: Connect = ProtocolCheck(connect, self._give_up, clock).connect
         self._sleep = sleep
         self._together = together
         self._timeout_s = config.operation_timeout_ms / 1000
@@ -66,7 +65,7 @@ class Worker:
         self.start_ns = start_ns
         self.phase: WorkerPhase = "starting"
         self.problem = ""
-        """Why the phase is `failed`: the members are not what the load was told."""
+        """Why the phase is `failed`: the members do not match the configuration."""
         self.recorder = Recorder(
             history_path(config.data_dir, number) if config.record else None,
             worker=number,
@@ -83,7 +82,7 @@ class Worker:
         )
         self._schedule = Schedule(config.arrival, workers=workers)
         self._clients: list[Client] = []
-        """Of the users that are there; the place in it decides where one is at home."""
+        """The active clients; a client's index determines its home member."""
         self._changed_ns: int | None = None
         """When the users or the rate last changed."""
         self.drained = False
@@ -105,13 +104,14 @@ class Worker:
         return client
 
     def retire(self, client: Client) -> None:
-        """Its user is gone. The last client takes its place, so that members keep their shares."""
+        """Removes the client of a stopped user. The last client takes its place, so that members keep their
+        shares."""
         client.close()
         place = self._clients.index(client)
         last = self._clients.pop()
         if last is not client:
             self._clients[place] = last
-            last.move_house(self._home_of(place))
+            last.set_home(self._home_of(place))
         self._changed_ns = self._clock()
 
     def follow(self, rate: float | None) -> None:
@@ -122,7 +122,7 @@ class Worker:
             self._changed_ns = now_ns
 
     def steer(self, rate: float) -> None:
-        """The same where the load's own shape wants it: without a break, and still measured as one load."""
+        """Changes the rate for the load's shape, without restarting the schedule or the measurement."""
         self._schedule.steer(rate, self._clock())
 
     def run_one(self, client: Client) -> tuple[Invocation, Outcome] | None:
@@ -161,7 +161,7 @@ class Worker:
         return self.recorder.window()
 
     def pace(self) -> LoadPace | None:
-        """What comes of the load as it is now; None until that can be said."""
+        """Returns the current throughput and latency; None until they have settled."""
         return None if self._changed_ns is None else self.recorder.pace(self._changed_ns + SETTLED_AFTER_NS)
 
     def _give_up(self, problem: str) -> None:
@@ -173,8 +173,7 @@ class Worker:
         return members[(place * max(self._config.workers, 1) + self._number) % len(members)]
 
     def _wait_for_turn(self) -> int | None:
-        """When the operation was due that may begin now; one that was not yet when the rate changed is
-        exchanged for another turn."""
+        """Waits for the next arrival and returns its scheduled time; a rate change reschedules it."""
         edition, intended_ns = self._schedule.edition, self._schedule.take(self._clock())
         while intended_ns is not None:
             left_s = max(intended_ns - self._clock(), 0) / 1e9

@@ -1,7 +1,7 @@
 """The model `append`: strings with get, put and append, empty at first (the Raft labs' key-value store).
 
 A get shows everything that was appended since the last put, so it says in which order. Two things keep
-the search short and small (`foresight`): all that matters of a string is of which answers it is the
+the search short and small (`lookahead`): all that matters of a string is of which answers it is the
 beginning, so strings that no get ever showed are one state; and a state that does not lead to what the
 next get shows is given up, where no put can come between.
 """
@@ -12,7 +12,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from typing import Any, cast
 
 from faultlab.checker.models.base import Search, refuse
-from faultlab.checker.models.lookahead import Beginnings, StringForesight
+from faultlab.checker.models.lookahead import Prefixes, StringLookahead
 from faultlab.checker.order import links
 from faultlab.checker.search.states import Call, StateSearch
 from faultlab.checker.values import in_json
@@ -47,11 +47,12 @@ class AppendModel:
         return operation.f in _GETS
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """From the empty string."""
+        """Searches from the empty string."""
         return self._search_from(operations, "")
 
     def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
-        """From each string that leads to some get's answer by appends, and from one that leads to none.
+        """Searches from each string that leads to some get's answer by appends, and from one that leads to
+        none.
 
         The first get before any put shows the start and what was appended to it, so no other start can
         do better. None where that makes more than 200.
@@ -74,24 +75,24 @@ class AppendModel:
         return [self._search_from(operations, start) for start in [*sorted(starts), nowhere]]
 
     def _search_from(self, operations: Sequence[Operation], start: str) -> Search:
-        beginnings = Beginnings(operation.result or "" for operation in operations if operation.f in _GETS)
+        prefixes = Prefixes(operation.result or "" for operation in operations if operation.f in _GETS)
 
         def step(state: Hashable, kind: Hashable) -> Hashable | None:
             place = cast(tuple[int, int], state)
             f, text = cast(tuple[str, str], kind)
             if f == "get":
-                return place if place == beginnings.place(text) else None
-            return beginnings.place(text) if f == "put" else beginnings.append(place, text)
+                return place if place == prefixes.place(text) else None
+            return prefixes.place(text) if f == "put" else prefixes.append(place, text)
 
         calls = [Call(_kind(op), op.f in _GETS, op.start, op.end) for op in operations]
-        search = StateSearch(calls, beginnings.place(start), step, links(operations))
+        search = StateSearch(calls, prefixes.place(start), step, links(operations))
         kinds = [_kind(operations[number]) for number in search.numbers]
         lost = [
             (bisect_left(search.ends, operation.start), operation.value)
             for operation in operations
             if operation.end is None and operation.f in _PUTS
         ]
-        search.doomed = StringForesight(search.timeline, kinds, lost, beginnings).doomed
+        search.doomed = StringLookahead(search.timeline, kinds, lost, prefixes).doomed
         return search
 
     def initial(self) -> Hashable:
@@ -112,7 +113,7 @@ class AppendModel:
             return in_json(text)
         return f"{in_json(text[:25])}...{in_json(text[-25:])} ({len(text)} characters)"
 
-    def unseen(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
+    def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """Appends that some kept get's answer contains, and puts that one begins with.
 
         All states between any other update and the next put are strings that no kept get shows, so no
@@ -133,7 +134,7 @@ class AppendModel:
                 needed.add(place)
         return needed - kept
 
-    def made_up(self, operations: Sequence[Operation]) -> Operation | None:
+    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """A get whose answer is no put's text (or the empty one) with what had been appended by then."""
         updates = [operation for operation in operations if operation.f not in _GETS]
         gets = [operation for operation in operations if operation.f in _GETS and operation.end is not None]
@@ -161,7 +162,7 @@ class AppendModel:
 
 
 def _in_common(one: str, other: str) -> int:
-    """With how many equal characters the two begin."""
+    """Returns the length of the common prefix."""
     low, high = 0, min(len(one), len(other))
     while low < high:
         middle = (low + high + 1) // 2

@@ -1,4 +1,4 @@
-"""What the models share, and those that are one register: register, cas-register, mutex.
+"""The model interface and the single-register models: register, cas-register, mutex.
 
 A model says which operations it knows, which of them only read, and how a partition's operations
 become a search. It is given only operations that matter: no `fail` (they certainly did not happen),
@@ -24,7 +24,7 @@ class Search(Protocol):
 
     @property
     def memory_bytes(self) -> int:
-        """What it remembers, estimated generously."""
+        """A generous estimate of the search's memory use."""
 
     def run(self, budget: int, deadline: float) -> bool | None:
         """True: there is an order. False: there is none. None: not known within budget and time."""
@@ -54,24 +54,24 @@ class Model(Protocol):
         """
 
     def initial(self) -> Hashable:
-        """The state before everything."""
+        """Returns the initial state."""
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
         """The state after the operation, None where it cannot happen; the sequential specification."""
 
     def show(self, state: Any) -> str:
-        """A state for people."""
+        """Formats a state for display."""
 
-    def unseen(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
+    def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """The places in `operations` that must be kept beside `kept` so that leaving out the rest is fair.
 
         Fair: a history that has an order still has one when the others are left out.
         """
 
-    def made_up(self, operations: Sequence[Operation]) -> Operation | None:
-        """One that needs what nothing begun by then can have made, so that there is no order.
+    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+        """Finds an operation that observed a value which no operation started by then could have written.
 
-        None: none was seen. A look at each operation by itself, where a search might try all orders.
+        Returns None if none is found. It checks each operation alone, where a search might try all orders.
         """
 
 
@@ -144,7 +144,7 @@ class RegisterModel:
         return steps
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """From null."""
+        """Searches from null."""
         values = Values()
         steps = self._steps(operations, values)
         return RegisterSearch(steps, values.number(None), len(values), links(operations))
@@ -155,7 +155,7 @@ class RegisterModel:
         return [RegisterSearch(self._steps(operations, values), None, len(values), links(operations))]
 
     def initial(self) -> Hashable:
-        """Null."""
+        """A register starts as null."""
         return None
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
@@ -170,7 +170,7 @@ class RegisterModel:
         """The value as JSON."""
         return "null" if state is None else in_json(thaw(state[0]))
 
-    def unseen(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
+    def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """All writers of values that somebody kept needs.
 
         Leaving out a read changes no state. Leaving out a write whose value nobody left needs: the next
@@ -194,7 +194,7 @@ class RegisterModel:
                 pending.extend(fresh)
         return added
 
-    def made_up(self, operations: Sequence[Operation]) -> Operation | None:
+    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """A read or cas of a value that only later writes made, or none."""
         makers: dict[Hashable, list[Operation]] = {}
         for operation in operations:
@@ -217,7 +217,7 @@ class MutexModel(RegisterModel):
         super().__init__("mutex", cas=False)
 
     def keys(self, operation: Operation) -> Sequence[str | None]:
-        """See `lock_keys`."""
+        """Returns the lock's key."""
         return lock_keys(self.name, operation)
 
     def _effect(self, operation: Operation) -> tuple[tuple[Any] | None, tuple[Any] | None]:

@@ -18,13 +18,13 @@ from faultlab.checker.values import freeze, in_json, thaw
 from faultlab.history.operations import Operation
 
 _SOMEBODY: Final = "somebody"
-"""Holds the lock: an acquisition that nobody saw the answer of."""
+"""The holder after an acquire whose reply was lost."""
 
 
 class _State(NamedTuple):
     holder: Hashable | None = None
     token: int | None = None
-    """The greatest that was given."""
+    """The highest token issued so far."""
 
 
 class _Kind(NamedTuple):
@@ -42,24 +42,24 @@ class FencedMutexModel:
     def keys(self, operation: Operation) -> Sequence[str | None]:
         """The lock's key, null where there is but one lock."""
         keys = lock_keys(self.name, operation)
-        said = operation.result if operation.f == "acquire" else operation.value
-        token = said[-1] if isinstance(said, list) and len(said) == 2 else said
+        hold = operation.result if operation.f == "acquire" else operation.value
+        token = hold[-1] if isinstance(hold, list) and len(hold) == 2 else hold
         if not (token is None or isinstance(token, int)):
-            raise refuse(operation, f"a hold is TOKEN or [HOLD, TOKEN] with a whole number, not {said!r}")
+            raise refuse(operation, f"a hold is TOKEN or [HOLD, TOKEN] with a whole number, not {hold!r}")
         return keys
 
     def reads_only(self, operation: Operation) -> bool:
-        """None does."""
+        """No lock operation is read-only."""
         del operation
         return False
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """From the free lock."""
+        """Searches from the free lock."""
         calls = [Call(_kind(op), False, op.start, op.end) for op in operations]
         return StateSearch(calls, _State(), _step, links(operations))
 
     def searches_from_any(self, _operations: Sequence[Operation]) -> list[Search] | None:
-        """Nobody knows who had it, and with which token."""
+        """Returns None, since the earlier holder and token are unknown."""
         return None
 
     def initial(self) -> Hashable:
@@ -76,21 +76,21 @@ class FencedMutexModel:
             return "free" if state.token is None else f"free after token {state.token}"
         return "held" if state.holder == _SOMEBODY else f"held by {in_json(thaw(state.holder))}"
 
-    def unseen(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
+    def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """All others: without its release an acquisition blocks those after it, and the other way round."""
         return set(range(len(operations))) - kept
 
-    def made_up(self, _operations: Sequence[Operation]) -> Operation | None:
-        """No look at one operation tells."""
+    def phantom_read(self, _operations: Sequence[Operation]) -> Operation | None:
+        """Returns None: no single lock operation proves a violation."""
         return None
 
 
 def _kind(operation: Operation) -> _Kind:
     acquires = operation.f == "acquire"
-    said = operation.result if acquires else operation.value
-    if said is None:
+    hold = operation.result if acquires else operation.value
+    if hold is None:
         return _Kind(acquires, None, None)
-    return _Kind(acquires, freeze(said), said[-1] if isinstance(said, list) else said)
+    return _Kind(acquires, freeze(hold), hold[-1] if isinstance(hold, list) else hold)
 
 
 def _step(state: Any, kind: Any) -> Hashable | None:

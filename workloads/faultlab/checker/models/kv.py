@@ -6,7 +6,7 @@ Beyond what every search does, two things are known of this object:
   not differ from any other such value: all of them are written as one number and one text. So
   operations that wrote them and are info become twins of each other.
 - On one key, a state from which a value that is still needed cannot come back is given up
-  (`foresight.ValueForesight`).
+  (`lookahead.ValueLookahead`).
 """
 
 from bisect import bisect_left
@@ -29,7 +29,7 @@ from faultlab.checker.models.kv_kinds import (
     number,
     step,
 )
-from faultlab.checker.models.lookahead import ValueForesight
+from faultlab.checker.models.lookahead import ValueLookahead
 from faultlab.checker.order import links
 from faultlab.checker.search.states import Call, StateSearch
 from faultlab.checker.values import in_json
@@ -59,17 +59,18 @@ class KvModel:
         return operation.f in _READS
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """From nothing at all. One key with plain get, set and cas only is a register, searched as such."""
+        """Searches from the empty store. One key with plain get, set and cas only is a register, searched as
+        such."""
         register = _as_register(operations)
         return _search(operations, None) if register is None else _REGISTER.search(register)
 
     def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
-        """One search, from a state whose values nobody knows and which what happens first tells."""
+        """Searches once, from unknown values that the first operations determine."""
         register = _as_register(operations)
         return [_search(operations, ANY)] if register is None else _REGISTER.searches_from_any(register)
 
     def initial(self) -> Hashable:
-        """No keys."""
+        """The store starts empty."""
         return ()
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
@@ -89,7 +90,7 @@ class KvModel:
         """The keys and values that are there, as JSON."""
         return in_json(dict(state)) if state else "that no key exists"
 
-    def unseen(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
+    def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
         """On one key, all that leave a value which somebody kept could see; on several, all that leave any.
 
         Leaving out an operation whose value no operation left can see: the next one that is left after it is
@@ -123,8 +124,9 @@ class KvModel:
             added.update(fresh)
         return added - kept
 
-    def made_up(self, operations: Sequence[Operation]) -> Operation | None:
-        """One that saw a value which nobody had begun to write, nor could have counted to, by then."""
+    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+        """Finds an operation that saw a value which nobody had begun to write, nor could have counted to, by
+        then."""
         places = _places(operations)
         kinds = [kind_of(operation, places) for operation in operations]
         makers: dict[tuple[int, str | int | None], list[Operation]] = {}
@@ -155,10 +157,10 @@ def _as_register(operations: Sequence[Operation]) -> list[Operation] | None:
         kind = kind_of(operation, dict.fromkeys(named_keys(operation), 0))
         if kind.f == "get":
             result.append(_renamed(operation, "read", None, kind.answer))
-        elif kind.f == "set" and kind.asked.plain:
-            result.append(_renamed(operation, "write", kind.asked.value, None))
+        elif kind.f == "set" and kind.argument.plain:
+            result.append(_renamed(operation, "write", kind.argument.value, None))
         elif kind.f == "cas" and kind.answer:
-            result.append(_renamed(operation, "cas", list(kind.asked), None))
+            result.append(_renamed(operation, "cas", list(kind.argument), None))
         else:
             return None
     return result
@@ -180,7 +182,7 @@ def _search(operations: Sequence[Operation], start: str | None) -> Search:
     places = _places(operations)
     kinds = [kind_of(operation, places) for operation in operations]
     # How far numbers may be moved by counting that nobody saw the answer of.
-    hidden = [kind.asked for kind in kinds if kind.f == "incr" and not kind.answered]
+    hidden = [kind.argument for kind in kinds if kind.f == "incr" and not kind.answered]
     slack = sum(hidden) if all(amount > 0 for amount in hidden) else None
     if any(kind.f == "multi" for kind in kinds):
         slack = None
@@ -192,7 +194,7 @@ def _search(operations: Sequence[Operation], start: str | None) -> Search:
     ]
     search = StateSearch(calls, (start,) * len(places), step, links(operations))
     if len(places) == 1 and slack is not None:
-        search.doomed = _foresight(search, kinds, slack).doomed
+        search.doomed = _lookahead(search, kinds, slack).doomed
     return search
 
 
@@ -201,16 +203,16 @@ def _observed(kind: Kind) -> Iterable[str | None]:
     if kind.f == "mget":
         return kind.answer  # type: ignore[no-any-return]
     if kind.f == "cas":
-        return (kind.asked[0],)
+        return (kind.argument[0],)
     return () if kind.f == "mset" else exposure(kind).exact
 
 
 def _made(kind: Kind) -> Iterable[tuple[int, str | None]]:
     """The values that the command may leave, by cell; None: some number."""
     if kind.f == "mset":
-        return zip(kind.cells, kind.asked, strict=True)
+        return zip(kind.cells, kind.argument, strict=True)
     if kind.f == "multi":
-        return [(kind.cells[cell], value) for part in kind.asked for cell, value in _made(part)]
+        return [(kind.cells[cell], value) for part in kind.argument for cell, value in _made(part)]
     seen = exposure(kind)
     if seen.counts:
         return ((kind.cells[0], None),)
@@ -220,7 +222,7 @@ def _made(kind: Kind) -> Iterable[tuple[int, str | None]]:
 def _seen(kind: Kind) -> Iterable[tuple[int, str | int]]:
     """The values that must have been there, by cell; a number where any text of it will do."""
     if kind.f == "incr":
-        before = kind.answer - kind.asked
+        before = kind.answer - kind.argument
         return ((kind.cells[0], before),) if before else ()
     if kind.f == "multi" or (kind.f == "cas" and not kind.answer):
         return ()  # What is seen in a transaction, it may have made itself.
@@ -252,18 +254,18 @@ def _without_unseen_values(kinds: Sequence[Kind], slack: int) -> list[Kind]:
 
     result = []
     for kind in kinds:
-        asked = kind.asked
+        argument = kind.argument
         if kind.f == "set":
-            asked = Setting(written(asked.value), asked.nx, asked.xx, asked.get)
+            argument = Setting(written(argument.value), argument.nx, argument.xx, argument.get)
         elif kind.f == "cas":
-            asked = (asked[0], written(asked[1]))
+            argument = (argument[0], written(argument[1]))
         elif kind.f == "mset":
-            asked = tuple(map(written, asked))
-        result.append(kind._replace(asked=asked))
+            argument = tuple(map(written, argument))
+        result.append(kind._replace(argument=argument))
     return result
 
 
-def _foresight(search: StateSearch, kinds: Sequence[Kind], slack: int) -> ValueForesight:
+def _lookahead(search: StateSearch, kinds: Sequence[Kind], slack: int) -> ValueLookahead:
     exposures = [exposure(kinds[place]) for place in search.numbers]
     makers: dict[str | None, int] = {}
     for index, seen in enumerate(exposures):
@@ -273,7 +275,7 @@ def _foresight(search: StateSearch, kinds: Sequence[Kind], slack: int) -> ValueF
     for place, kind in enumerate(kinds):
         if place in certain:
             continue
-        product = kind.asked.value if kind.f == "set" else (exposure(kind).product or (None,))[0]
+        product = kind.argument.value if kind.f == "set" else (exposure(kind).product or (None,))[0]
         if kind.f != "incr":
             makers[product] = _NEVER
-    return ValueForesight(search.timeline, [seen.exact for seen in exposures], makers, slack)
+    return ValueLookahead(search.timeline, [seen.exact for seen in exposures], makers, slack)

@@ -38,7 +38,7 @@ Cells = tuple[str | None, ...]
 
 
 class Setting(NamedTuple):
-    """What a set asks."""
+    """The arguments of a set."""
 
     value: str
     nx: bool
@@ -52,11 +52,11 @@ class Setting(NamedTuple):
 
 
 class Kind(NamedTuple):
-    """An operation without its times: on which cells of the state, what was asked and what was answered."""
+    """An operation without its times: its cells, arguments and result."""
 
     f: str
     cells: tuple[int, ...]
-    asked: Any
+    argument: Any
     answer: Any
     answered: bool
     """Whether `answer` says anything; on cas it always does, since one that did not swap did nothing."""
@@ -128,9 +128,17 @@ def _parts(operation: Operation) -> list[Operation]:
     outcome = operation.outcome if answered else "info"
     return [
         Operation(
-            operation.index, operation.process, f, key, asked, answer, outcome, operation.start, operation.end
+            operation.index,
+            operation.process,
+            f,
+            key,
+            argument,
+            answer,
+            outcome,
+            operation.start,
+            operation.end,
         )
-        for (f, key, asked), answer in zip(value, answers, strict=True)
+        for (f, key, argument), answer in zip(value, answers, strict=True)
     ]
 
 
@@ -145,11 +153,11 @@ def _transaction(operation: Operation, cells: tuple[int, ...]) -> Kind:
 def _setting(operation: Operation, cells: tuple[int, ...]) -> Kind:
     options = operation.value if isinstance(operation.value, dict) else {"value": operation.value}
     nx, xx, get = (options.get(name, False) is True for name in ("nx", "xx", "get"))
-    asked = Setting(_text(operation, options.get("value")), nx, xx, get)
+    argument = Setting(_text(operation, options.get("value")), nx, xx, get)
     answer: Hashable = operation.result is not None
     if get:
         answer = _text_or_none(operation, operation.result)
-    return Kind("set", cells, asked, answer, operation.outcome == "ok" and not asked.plain)
+    return Kind("set", cells, argument, answer, operation.outcome == "ok" and not argument.plain)
 
 
 def _text(operation: Operation, value: Any) -> str:
@@ -167,12 +175,12 @@ def changes_nothing(kind: Kind) -> bool:
     if kind.f in ("get", "exists", "mget"):
         return True
     if kind.f == "multi":
-        return all(map(changes_nothing, kind.asked))
+        return all(map(changes_nothing, kind.argument))
     if kind.f == "cas":
         return not kind.answer
     if kind.f == "del":
         return bool(kind.answered and kind.answer == 0)
-    return bool(kind.f == "set" and kind.answered and not kind.asked.get and not kind.answer)
+    return bool(kind.f == "set" and kind.answered and not kind.argument.get and not kind.answer)
 
 
 def number(value: str | None) -> int | None:
@@ -208,7 +216,7 @@ def _read(before: Cells, kind: Kind) -> Cells | None:
 
 
 def _mset(_before: Cells, kind: Kind) -> Cells | None:
-    values: Cells = kind.asked
+    values: Cells = kind.argument
     return values
 
 
@@ -222,23 +230,23 @@ def _count(before: Cells, kind: Kind) -> Cells | None:
 
 
 def _set(before: Cells, kind: Kind) -> Cells | None:
-    asked: Setting = kind.asked
+    argument: Setting = kind.argument
     value = before[0]
-    if value == ANY and asked.plain:
-        return (asked.value,)
+    if value == ANY and argument.plain:
+        return (argument.value,)
     if value == ANY:
         if not kind.answered:
             return before
-        there = kind.answer if asked.get else (None if asked.nx == kind.answer else ANY)
+        there = kind.answer if argument.get else (None if argument.nx == kind.answer else ANY)
         value = there
-    applies = not (asked.nx and value is not None) and not (asked.xx and value is None)
-    if kind.answered and kind.answer != (value if asked.get else applies):
+    applies = not (argument.nx and value is not None) and not (argument.xx and value is None)
+    if kind.answered and kind.answer != (value if argument.get else applies):
         return None
-    return (asked.value,) if applies else (value,)
+    return (argument.value,) if applies else (value,)
 
 
 def _cas(before: Cells, kind: Kind) -> Cells | None:
-    expected, new = kind.asked
+    expected, new = kind.argument
     matches = before[0] == expected
     if not kind.answer:
         return None if matches else before
@@ -252,16 +260,16 @@ def _incr(before: Cells, kind: Kind) -> Cells | None:
     if value == UNSEEN_NUMBER:
         return None if kind.answered else before
     present = number(value)
-    if present is None or (kind.answered and kind.answer != present + kind.asked):
+    if present is None or (kind.answered and kind.answer != present + kind.argument):
         return None
-    return (str(present + kind.asked),)
+    return (str(present + kind.argument),)
 
 
 def _multi(before: Cells, kind: Kind) -> Cells | None:
     """One command after the other, and nothing between them. Where nobody saw the answers, one that cannot be
     done (incr of a word) was refused, and the others were done all the same."""
     after = before
-    for part in kind.asked:
+    for part in kind.argument:
         if not kind.answered and changes_nothing(part):
             continue
         found = step(after, part)
@@ -285,7 +293,7 @@ class Exposure(NamedTuple):
     present: bool = False
     """It needs some value."""
     everything: bool = False
-    """What it does or answers may depend on anything."""
+    """Its effect or result may depend on any value."""
     product: tuple[str | None] | None = None
     """The value that it leaves, where that is known beforehand."""
     counts: bool = False
@@ -293,18 +301,18 @@ class Exposure(NamedTuple):
 
 
 def exposure(kind: Kind) -> Exposure:
-    """What a command on one cell needs and makes (of one on several cells: what it does to the first)."""
+    """Returns the values that a command requires and produces in its first cell."""
     if kind.f == "get":
         return Exposure((kind.answer,))
     if kind.f == "set":
         return _set_exposure(kind)
     if kind.f == "cas":
-        expected, new = kind.asked
+        expected, new = kind.argument
         return Exposure((expected,), product=(new,)) if kind.answer else Exposure(everything=True)
     if kind.f == "incr":
         if not kind.answered:
             return Exposure(everything=True, counts=True)
-        before = kind.answer - kind.asked
+        before = kind.answer - kind.argument
         return Exposure((str(before), None) if before == 0 else (str(before),), product=(str(kind.answer),))
     if kind.f in COUNTS:
         product: tuple[str | None] | None = (None,) if kind.f == "del" and kind.answer != 0 else None
@@ -312,19 +320,19 @@ def exposure(kind: Kind) -> Exposure:
             return Exposure(product=product)
         return Exposure((None,)) if kind.answer == 0 else Exposure(present=True, product=product)
     if kind.f == "mset":
-        return Exposure(product=(kind.asked[0],))
+        return Exposure(product=(kind.argument[0],))
     return Exposure(kind.answer[:1])
 
 
 def _set_exposure(kind: Kind) -> Exposure:
-    asked: Setting = kind.asked
-    product = (asked.value,)
-    if asked.plain:
+    argument: Setting = kind.argument
+    product = (argument.value,)
+    if argument.plain:
         return Exposure(product=product)
     if not kind.answered:
         return Exposure(everything=True, product=product)
-    if asked.get:
+    if argument.get:
         return Exposure((kind.answer,), product=product)
-    if kind.answer == asked.nx:
+    if kind.answer == argument.nx:
         return Exposure((None,), product=product if kind.answer else None)
     return Exposure(present=True, product=product if kind.answer else None)

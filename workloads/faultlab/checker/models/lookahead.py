@@ -1,4 +1,4 @@
-"""What the operations still out will need, for a search to give up a state that cannot lead there.
+"""Look-ahead pruning: abandons states that cannot satisfy the remaining operations.
 
 Each of these only ever says "doomed" where no order can go on; saying nothing costs time, not truth.
 """
@@ -12,13 +12,13 @@ from typing import cast
 from faultlab.checker.models.kv_kinds import ANY, UNSEEN_NUMBER, number
 from faultlab.checker.search.timeline import Timeline
 
-Beginning = tuple[int, int]
-NOWHERE: Beginning = (-1, -1)
+Prefix = tuple[int, int]
+NOWHERE: Prefix = (-1, -1)
 _MOST_ORPHANS = 3
 
 
-class Beginnings:
-    """Strings as places in the answers that gets gave: all that matters of a string is which it begins.
+class Prefixes:
+    """Represents strings as prefixes of get results, which is all that the search needs to know.
 
     A state is (number of the first answer in alphabetic order that begins with the string, its length), or
     NOWHERE, which stands for all strings that no answer begins with. No strings are kept for states.
@@ -27,14 +27,14 @@ class Beginnings:
     def __init__(self, answers: Iterable[str]) -> None:
         self._answers = sorted(set(answers))
 
-    def place(self, text: str) -> Beginning:
+    def place(self, text: str) -> Prefix:
         """The state that stands for `text`."""
         number = bisect_left(self._answers, text)
         if number < len(self._answers) and self._answers[number].startswith(text):
             return number, len(text)
         return NOWHERE
 
-    def append(self, state: Beginning, text: str) -> Beginning:
+    def append(self, state: Prefix, text: str) -> Prefix:
         """The state after `text` was appended."""
         number, length = state
         if state == NOWHERE:
@@ -43,14 +43,14 @@ class Beginnings:
             return number, length + len(text)
         return self.place(self._answers[number][:length] + text)
 
-    def leads_to(self, state: Beginning, answer: str) -> bool:
+    def leads_to(self, state: Prefix, answer: str) -> bool:
         """Whether `answer` begins with the string that the state stands for."""
         number, length = state
         return state != NOWHERE and answer[:length] == self._answers[number][:length]
 
 
-class StringForesight:
-    """For strings with put and append: what the next get to return will show.
+class StringLookahead:
+    """Prunes states of a string with put and append by the result of the next get to return.
 
     `kinds` are (f, text) of the certain operations by their returns, `lost_puts` (first frontier, text) of
     the puts that may take effect at any time.
@@ -61,10 +61,10 @@ class StringForesight:
         timeline: Timeline,
         kinds: Sequence[tuple[str, str]],
         lost_puts: Sequence[tuple[int, str]],
-        beginnings: Beginnings,
+        prefixes: Prefixes,
     ) -> None:
         self._timeline = timeline
-        self._beginnings = beginnings
+        self._prefixes = prefixes
         self._gets = [index for index, (f, _) in enumerate(kinds) if f == "get"]
         self._texts = {index: kinds[index][1] for index in self._gets}
         puts: dict[str, list[tuple[int, int]]] = {}
@@ -99,14 +99,14 @@ class StringForesight:
         for place in range(bisect_left(self._gets, frontier), len(self._gets)):
             index = self._gets[place]
             if timeline.opens[index] > frontier or not mask & timeline.bits[index]:
-                return self._last_put[index] < frontier and not self._beginnings.leads_to(
-                    cast(Beginning, state), self._texts[index]
+                return self._last_put[index] < frontier and not self._prefixes.leads_to(
+                    cast(Prefix, state), self._texts[index]
                 )
         return False
 
 
-class ValueForesight:
-    """For one cell of the KV: values that operations still out need, and that nothing still out can make.
+class ValueLookahead:
+    """Prunes states of one KV cell by values that remaining operations need but cannot produce.
 
     `needs` are, for each certain operation by its return, the values it may need (one, or it counts for
     nothing here); `last_makers` the last return of the operations that may make a value; `slack` how far

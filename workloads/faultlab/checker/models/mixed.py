@@ -61,15 +61,15 @@ class MixedModel:
         return operation.f == "read"
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """From null, the empty list, or 0."""
+        """Searches from null, the empty list, or 0."""
         return model_of(operations).search(operations)
 
     def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
-        """As the key's model has it."""
+        """Delegates to the key's model."""
         return model_of(operations).searches_from_any(operations)
 
     def initial(self) -> Hashable:
-        """A key of which nobody knows yet what it is."""
+        """A key starts with an unknown type."""
         return _UNTOUCHED
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
@@ -81,14 +81,14 @@ class MixedModel:
         return None if after is None else (f, after)
 
     def show(self, state: Any) -> str:
-        """As the key's model shows it."""
+        """Formats the state with the key's model."""
         f, inner = state
         return _BY_F[f].show(inner)
 
-    def made_up(self, operations: Sequence[Operation]) -> Operation | None:
-        """As the key's model has it."""
-        return model_of(operations).made_up(operations)
+    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+        """Finds a phantom read with the key's model."""
+        return model_of(operations).phantom_read(operations)
 
-    def unseen(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
-        """As the key's model has it."""
-        return model_of(operations).unseen(operations, kept)
+    def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
+        """Returns the dependencies according to the key's model."""
+        return model_of(operations).dependencies(operations, kept)

@@ -30,15 +30,15 @@ class StaleReadsModel(MixedModel):
             for operation in operations
             if operation.f == "read" and operation.result is not None and operation.end is not None
         ]
-        made_up = _CHECKS[model_of(operations).name]
-        return _NoOrder() if made_up(updates, reads) else super().search(updates)
+        phantom_read = _CHECKS[model_of(operations).name]
+        return _NoOrder() if phantom_read(updates, reads) else super().search(updates)
 
     def searches_from_any(self, _operations: Sequence[Operation]) -> list[Search] | None:
         """None: a read may be of any earlier time, so no window that starts later convicts it."""
         return None
 
-    def made_up(self, _operations: Sequence[Operation]) -> Operation | None:
-        """None: the search looks for nothing else."""
+    def phantom_read(self, _operations: Sequence[Operation]) -> Operation | None:
+        """Returns None, since `search` already checks for phantom reads."""
         return None
 
     def step(self, state: Any, operation: Operation) -> Hashable | None:
@@ -90,7 +90,7 @@ def _number_from_thin_air(updates: Sequence[Operation], reads: Sequence[Operatio
 
 
 _CHECKS = {"mixed": _value_from_thin_air, "append": _list_from_thin_air, "kv": _number_from_thin_air}
-"""By the name of the model that judges the key."""
+"""The phantom read checks, by the name of the key's model."""
 
 
 class _NoOrder:

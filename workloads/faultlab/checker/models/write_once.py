@@ -1,4 +1,4 @@
-"""The model `write-once`: a group agrees on one value, and whoever asks is told the same for ever.
+"""The model `write-once`: a group agrees on one value, and always returns that value.
 
 | f | value | result | |
 |---|---|---|---|
@@ -20,14 +20,14 @@ from faultlab.history.operations import Operation
 _OPEN: tuple[Hashable, ...] = ()
 """The state in which nothing is chosen; else it is the value, frozen, in a tuple."""
 _ANY = "any"
-"""A state that nobody knows, which what happens first tells."""
+"""An unknown state, which the first operation determines."""
 
 
 class _Kind(NamedTuple):
     proposed: tuple[Hashable, ...]
-    """Empty of a read."""
-    heard: tuple[Hashable, ...] | None
-    """The state that the answer tells; None where there was none."""
+    """Empty for a read."""
+    observed: tuple[Hashable, ...] | None
+    """The state that the reply revealed; None without a reply."""
 
 
 class WriteOnceModel:
@@ -50,7 +50,7 @@ class WriteOnceModel:
         return operation.f == "read"
 
     def search(self, operations: Sequence[Operation]) -> Search:
-        """From nothing chosen."""
+        """Searches from the state in which nothing is chosen."""
         return _search(operations, _OPEN)
 
     def searches_from_any(self, operations: Sequence[Operation]) -> list[Search] | None:
@@ -69,24 +69,24 @@ class WriteOnceModel:
         """The value as JSON."""
         return in_json(thaw(state[0])) if state else "that nothing is chosen"
 
-    def unseen(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
-        """All that proposed what somebody kept was told: any of them may have had it chosen."""
-        told = {_kind_of(operations[place]).heard for place in kept}
+    def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
+        """Returns all proposals of values that kept operations returned: any of them may have won."""
+        returned = {_kind_of(operations[place]).observed for place in kept}
         return {
             place
             for place, operation in enumerate(operations)
-            if place not in kept and operation.f == "propose" and _kind_of(operation).proposed in told
+            if place not in kept and operation.f == "propose" and _kind_of(operation).proposed in returned
         }
 
-    def made_up(self, operations: Sequence[Operation]) -> Operation | None:
-        """One that was told a value which nobody had begun to propose by then."""
+    def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
+        """Finds an operation that returned a value not yet proposed."""
         proposers: dict[tuple[Hashable, ...], list[Operation]] = {}
         for operation in operations:
             if operation.f == "propose":
                 proposers.setdefault(_kind_of(operation).proposed, []).append(operation)
         for operation in operations:
-            proposed, heard = _kind_of(operation)
-            if heard and heard != proposed and not begun_before(operation, proposers.get(heard, ())):
+            proposed, observed = _kind_of(operation)
+            if observed and observed != proposed and not begun_before(operation, proposers.get(observed, ())):
                 return operation
         return None
 
@@ -99,24 +99,24 @@ def _kind_of(operation: Operation) -> _Kind:
 
 
 def _step(state: Any, kind: Any) -> Hashable | None:
-    proposed, heard = kind
+    proposed, observed = kind
     if state == _ANY:
-        return _ANY if heard is None else heard
+        return _ANY if observed is None else observed
     after = state or proposed
-    return after if heard in (None, after) else None
+    return after if observed in (None, after) else None
 
 
 def _search(operations: Sequence[Operation], start: Hashable) -> Search:
     kinds = [_kind_of(operation) for operation in operations]
-    seen = {kind.heard for kind in kinds}
+    seen = {kind.observed for kind in kinds}
     calls = []
     for kind, operation in zip(kinds, operations, strict=True):
-        proposed, heard = kind
+        proposed, observed = kind
         # Who was told another value than its own has found that one chosen, and changed nothing.
-        reads = not proposed or (heard is not None and heard != proposed)
+        reads = not proposed or (observed is not None and observed != proposed)
         if reads:
-            kind = _Kind((), heard)
+            kind = _Kind((), observed)
         elif proposed not in seen:
-            kind = _Kind(("unseen",), heard)
+            kind = _Kind(("unseen",), observed)
         calls.append(Call(kind, reads, operation.start, operation.end))
     return StateSearch(calls, start, _step, links(operations))

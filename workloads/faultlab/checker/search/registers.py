@@ -127,7 +127,7 @@ class RegisterSearch:
 
     @property
     def memory_bytes(self) -> int:
-        """What the configurations remembered take, estimated generously."""
+        """A generous estimate of the memory used by stored configurations."""
         return _ENTRY_BYTES * (len(self._visited) + len(self._stack)) + self.timeline.memory_bytes
 
     def run(self, budget: int, deadline: float) -> bool | None:
@@ -183,7 +183,7 @@ class RegisterSearch:
                 return frontier, mask, state, used
 
     def _successors(self, frontier: int, mask: int, state: int, used: int) -> list[tuple[int, int, int, int]]:
-        """What may change the state next; the most promising last, for the stack to take it first."""
+        """Returns the successor configurations, the most promising last so that it is popped first."""
         bits, needs, makes = self.timeline.bits, self.needs, self.makes
         forced = self._forced(frontier, mask, state)
         if forced == _NEVER:

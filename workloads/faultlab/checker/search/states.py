@@ -79,7 +79,7 @@ class StateSearch:
 
     @property
     def memory_bytes(self) -> int:
-        """What the configurations, states and transitions remembered take, estimated generously."""
+        """A generous estimate of the memory used by configurations, states and transitions."""
         entries = len(self._visited) + len(self._stack)
         return (
             _ENTRY_BYTES * (entries + 2 * len(self._states)) + self.state_bytes + self.timeline.memory_bytes
@@ -144,7 +144,7 @@ class StateSearch:
                 return frontier, mask, before
 
     def _push_successors(self, frontier: int, mask: int, state: int, before: int, used: int) -> None:
-        """What may change the state next; the most promising last, for the stack to take it first.
+        """Pushes the successor configurations, the most promising last so that it is popped first.
 
         `before` is the state in which an info operation was just placed (_FREE: none was): then only
         operations may follow that end otherwise without it.

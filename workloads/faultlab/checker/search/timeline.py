@@ -59,7 +59,7 @@ class Timeline:
 
     @property
     def memory_bytes(self) -> int:
-        """What the open sets take, roughly."""
+        """An estimate of the memory used by the open sets."""
         return 150 * self.count + 8 * sum(map(len, self.open))
 
 
@@ -72,14 +72,14 @@ class Links:
 
     def __init__(self, links: Mapping[int, int], numbers: Sequence[int], infos: Sequence[int]) -> None:
         self.any = bool(links)
-        """Without any there is nothing to ask."""
+        """Whether there are any links to check."""
         returns = {place: index for index, place in enumerate(numbers)} if links else {}
         self._before = {returns[place]: returns[b] for place, b in links.items() if place in returns}
         self._before_info = {
             number: returns[links[place]] for number, place in enumerate(infos) if place in links
         }
         self.followed = frozenset((*self._before.values(), *self._before_info.values()))
-        """Those that another one waits for."""
+        """The operations that another one waits for."""
 
     def may_follow(self, index: int, frontier: int, mask: int, bits: Sequence[int]) -> bool:
         """Whether what the operation waits for is in the order."""
@@ -87,6 +87,6 @@ class Links:
         return before < frontier or bool(mask & bits[before])
 
     def info_may_follow(self, number: int, frontier: int, mask: int, bits: Sequence[int]) -> bool:
-        """The same of one that may never have happened."""
+        """Whether the predecessor of an info operation is in the order."""
         before = self._before_info.get(number, -1)
         return before < frontier or bool(mask & bits[before])

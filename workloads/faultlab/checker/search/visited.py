@@ -1,4 +1,4 @@
-"""What a search has seen: Lowe's memoisation, with the info operations that were used up weighed.
+"""The visited set of a search: Lowe's memoisation, with dominance over the info operations used.
 
 Two configurations that agree in everything but the info operations they have put in are not equal: the one
 that used fewer can do all that the other can. So of each only the least sets are kept, as bit masks.

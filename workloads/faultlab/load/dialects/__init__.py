@@ -1,4 +1,4 @@
-"""The table of what a load speaks: a file for each dialect, and a line here."""
+"""The registry of protocol dialects, each defined in its own file."""
 
 from typing import Final
 
@@ -15,11 +15,11 @@ DIALECTS: Final[dict[str, Dialect]] = {
     "paxos": paxos.DIALECT,
     "sharded": sharded.DIALECT,
 }
-"""By `speaks` of a load's configuration."""
+"""The dialects, keyed by the configuration's `speaks`."""
 
 
 def problem_of(config: LoadConfig) -> str | None:
-    """What of a load cannot be said to its members, with what can; None where there is nothing."""
+    """Describes a setting that the dialect does not support, with the alternatives; None if there is none."""
     dialect = DIALECTS.get(config.speaks)
     if dialect is None:
         return f"speaks: {config.speaks} is not supported; write one of {', '.join(DIALECTS)}"

@@ -1,4 +1,4 @@
-"""What a dialect is: how workloads' commands reach one kind of store, and what its answers prove.
+"""The dialect interface: how workloads' commands reach one kind of store, and what its answers prove.
 
 Workloads ask in the words of Redis (`GET key`), whatever the members speak. A dialect translates, sends each
 command at most once, and says definitely whether something may have happened. It knows nothing of histories.
@@ -13,7 +13,7 @@ from faultlab.load.login import Login
 
 
 class ClientError(Exception):
-    """What can go wrong with one command."""
+    """The base class for failures of a command."""
 
 
 class NotSent(ClientError):
@@ -24,8 +24,8 @@ class Unanswered(NotSent):
     """The member took the connection and then closed it, or said nothing, before anything was asked for."""
 
 
-class NotAsSaid(NotSent):
-    """The member is not what the load was told, or wants another login. Asking again is no use."""
+class Misconfigured(NotSent):
+    """The member's protocol or login does not match the configuration. Asking again is no use."""
 
 
 WANTS_LOGIN: Final = (
@@ -36,7 +36,7 @@ REFUSES_LOGIN: Final = "refuses the login: correct username and password in its 
 
 
 class Gone(NotSent):
-    """Nobody knows the member's name: it is being made anew, or there is none any more."""
+    """The member's name does not resolve: it is being recreated or was removed."""
 
 
 class Indefinite(ClientError):
@@ -47,49 +47,49 @@ class Reply(NamedTuple):
     """An answer, with the member and the term that it names, where it does."""
 
     value: Any
-    """As hiredis parses what Redis would say: bytes, int, None, a list of them, or a ReplyError. After that
-    it certainly did not happen, unless the error's code is `UNKNOWN`."""
+    """The value as hiredis parses it: bytes, int, None, a list of them, or a ReplyError. An error means that
+    the command had no effect, unless its code is `UNKNOWN`."""
     member: str | None = None
     term: int | None = None
 
 
 class Connected(Protocol):
-    """A way to one member."""
+    """A connection to one member."""
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
-        """Sends it once; raises Indefinite, and then the way is closed."""
+        """Sends the command once; closes the connection if it raises Indefinite."""
         ...
 
     def close(self) -> None: ...
 
 
 Connect = Callable[[PeerAddress, float], Connected]
-"""Makes a way to a member within so many seconds; raises NotSent."""
+"""Connects to a member within a timeout in seconds; raises NotSent."""
 
 
 class Guide(Protocol):
-    """Knows whom one client sends to, where that is not the member that it is at home at."""
+    """Picks the member that a client sends to instead of its home member."""
 
-    def whom(self, home: PeerAddress) -> PeerAddress:
-        """One of the load's members. Takes a bounded time and raises nothing."""
+    def target(self, home: PeerAddress) -> PeerAddress:
+        """Returns one of the load's members. Takes a bounded time and raises nothing."""
         ...
 
     def close(self) -> None: ...
 
 
 class Dialect(NamedTuple):
-    """What the load has to know of one kind of store."""
+    """Describes how the load talks to one kind of store."""
 
     operations: tuple[str, ...]
-    """Of a LoadTest's `mix`."""
+    """The supported operations of a LoadTest's `mix`."""
     connect: Callable[[LoadConfig, Login | None], Connect]
     guide: Callable[[LoadConfig, Connect], Guide] | None = None
-    """For each client its own. None: clients send to where they are at home, or are redirected."""
+    """Creates a guide for each client. None: clients send to where they are at home, or are redirected."""
     sessions: bool = False
     """Whether writes have a session and a number. Without, none is sent twice: it might be applied twice."""
     sent_again: tuple[str, ...] = ()
-    """Codes of refusals that are soon over. They are definite, so whatever met one may be sent again; it goes
+    """Error codes of transient refusals. They are definite, so whatever met one may be sent again; it goes
     where a `MOVED` says, and the next operation begins at home."""
     reads: tuple[Reads, ...] = ("linearizable",)
     protocol: str = "RESP"
-    """As Locust's page calls it."""
+    """The protocol's name on Locust's page."""

@@ -35,7 +35,7 @@ from faultlab.load.dialects.contract import (
     Connect,
     Dialect,
     Indefinite,
-    NotAsSaid,
+    Misconfigured,
     NotSent,
     Reply,
     Unanswered,
@@ -78,7 +78,7 @@ class _KeyValue(msgspec.Struct):
 
 
 class _Document(msgspec.Struct):
-    """What of the gateway's answers matters; fields that are 0, false or empty are left out there."""
+    """The relevant fields of a gateway response, which omits zero, false and empty values."""
 
     header: _Header | None = None
     kvs: tuple[_KeyValue, ...] = ()
@@ -103,23 +103,23 @@ class LoggedIn:
         self.login = login
         self.lock = threading.Lock()
         self.token: str | None = None
-        """None where the next one who needs it has to log in."""
+        """None if the next client has to log in."""
 
 
 class Connection(TcpConnection):
-    """To one member, kept alive."""
+    """A keep-alive connection to one member."""
 
     def __init__(
         self, member: PeerAddress, timeout_s: float, logged_in: LoggedIn, serializable: bool
     ) -> None:
-        """Connects and looks whom it has before it within `timeout_s`; raises NotSent."""
+        """Connects and verifies that the server is etcd within `timeout_s`; raises NotSent."""
         deadline = time.monotonic() + timeout_s
         super().__init__(member.host, member.client_port, timeout_s)
         self._name = f"{member.name} ({self.address})"
         self._logged_in = logged_in
         self._serializable = serializable
         try:
-            self._greet(deadline)
+            self._handshake(deadline)
         except ClientError:
             self.close()
             raise
@@ -149,27 +149,27 @@ class Connection(TcpConnection):
         unsure = "" if document.message in DEFINITE else "UNKNOWN "
         return Reply(hiredis.ReplyError(f"{unsure}{document.message or f'HTTP status {status}'}"))
 
-    def _greet(self, deadline: float) -> None:
+    def _handshake(self, deadline: float) -> None:
         try:
             _, document = self._exchange("GET", "/version", None, deadline)
             if not document.etcdserver:
-                raise NotAsSaid(f"{self._name} speaks HTTP, but is not etcd: correct port or speaks")
+                raise Misconfigured(f"{self._name} speaks HTTP, but is not etcd: correct port or speaks")
             probe = {"key": "AA==", "serializable": True}
             status, document = self._exchange("POST", "/v3/kv/range", probe, deadline)
             if status == 404:
-                raise NotAsSaid(
+                raise Misconfigured(
                     f"{self._name} is etcd, but has no JSON gateway on this port: use its client port, and "
                     "start it with --enable-grpc-gateway=true"
                 )
             if self._logged_in.login is None and document.message == "etcdserver: user name is empty":
-                raise NotAsSaid(f"{self._name} {WANTS_LOGIN}")
+                raise Misconfigured(f"{self._name} {WANTS_LOGIN}")
         except Indefinite as error:
             hint = "it may want TLS, which the load does not speak, or may not be etcd"
             raise Unanswered(f"{self._name} does not answer as etcd does ({error}): {hint}") from error
         self._token(deadline)
 
     def _token(self, deadline: float) -> str:
-        """That of the login, made anew where there is none; empty where nobody has to log in."""
+        """Returns the auth token, logging in if needed; empty if no login is required."""
         logged_in = self._logged_in
         if logged_in.login is None or logged_in.token is not None:
             return logged_in.token or ""
@@ -190,13 +190,13 @@ class Connection(TcpConnection):
         if document.message == "etcdserver: authentication is not enabled":
             return ""
         if "invalid user ID or password" in document.message:
-            raise NotAsSaid(f"{self._name} {REFUSES_LOGIN}")
+            raise Misconfigured(f"{self._name} {REFUSES_LOGIN}")
         raise NotSent(f"{self._name} refuses the login: {document.message}")
 
     def _exchange(
         self, method: str, path: str, body: Any, deadline: float, token: str = ""
     ) -> tuple[int, _Document]:
-        """Status and document; raises Indefinite."""
+        """Sends one request and returns its status and document; raises Indefinite."""
         content = msgspec.json.encode(body) if body is not None else b""
         lines = [f"{method} {path} HTTP/1.1", f"Host: {self.address}", f"Content-Length: {len(content)}"]
         if token:

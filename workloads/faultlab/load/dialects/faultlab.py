@@ -23,7 +23,7 @@ from faultlab.load.login import Login
 
 
 class Connection(RespConnection):
-    """In META mode."""
+    """A RESP connection in META mode."""
 
     def __init__(self, host: str, port: int, timeout_s: float, login: Login | None = None) -> None:
         """Connects, logs in and switches META mode on within `timeout_s`; raises NotSent where that fails."""

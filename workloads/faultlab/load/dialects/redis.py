@@ -26,7 +26,7 @@ from faultlab.load.dialects.contract import (
     Connected,
     Dialect,
     Indefinite,
-    NotAsSaid,
+    Misconfigured,
     NotSent,
     Reply,
     Unanswered,
@@ -38,7 +38,7 @@ COMPARE_AND_SET: Final = (
     "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1"
 )
 
-LOOK_EVERY_S: Final = 0.25
+POLL_EVERY_S: Final = 0.25
 """How often a client asks at home who the primary is."""
 
 RESOLVE_EVERY_S: Final = 10.0
@@ -50,19 +50,19 @@ _LOGIN: Final = {
     "NOPERM": "does not let this user do what the load does: allow it ~* +@read +@write +@scripting +role",
     "DENIED": "is in protected mode: give it a password, or protected-mode no",
 }
-"""Codes of refusals that stay as long as nobody changes something."""
+"""Error codes that persist until the configuration changes."""
 
 
 class Connection(RespConnection):
-    """To one server."""
+    """A connection to one Redis server."""
 
     def __init__(self, member: PeerAddress, timeout_s: float, login: Login | None = None) -> None:
-        """Connects, logs in and looks whom it has before it within `timeout_s`; raises NotSent."""
+        """Connects, logs in and verifies the kind of server within `timeout_s`; raises NotSent."""
         deadline = time.monotonic() + timeout_s
         super().__init__(member.host, member.client_port, timeout_s)
         self._name = f"{member.name} ({self.address})"
         try:
-            self._greet(login, deadline)
+            self._handshake(login, deadline)
         except ClientError:
             self.close()
             raise
@@ -78,22 +78,26 @@ class Connection(RespConnection):
             self.close()
             raise
 
-    def _greet(self, login: Login | None, deadline: float) -> None:
+    def _handshake(self, login: Login | None, deadline: float) -> None:
         user = ("AUTH", login.name or "default", login.password) if login else ()
         facts = self._ask(("HELLO", "2", *user), deadline)
         mode = dict(zip(facts[::2], facts[1::2], strict=False)).get(b"mode")
         if mode == b"sentinel":
-            raise NotAsSaid(f"{self._name} is a Sentinel: write the port of the Redis server that it watches")
+            raise Misconfigured(
+                f"{self._name} is a Sentinel: write the port of the Redis server that it watches"
+            )
         if mode == b"cluster":
-            raise NotAsSaid(f"{self._name} belongs to a Redis Cluster, whose slots the load does not follow")
+            raise Misconfigured(
+                f"{self._name} belongs to a Redis Cluster, whose slots the load does not follow"
+            )
         self._ask(("ROLE",), deadline)
 
     def _ask(self, command: tuple[str, ...], deadline: float) -> list[Any]:
-        """Something that every Redis answers with a list."""
+        """Sends a command that every Redis answers with a list."""
         try:
             answer = self.exchange(command, deadline)
         except NotResp as error:
-            raise NotAsSaid(
+            raise Misconfigured(
                 f"{self._name} is not Redis: it answers {error.received!r}; correct port or speaks"
             ) from error
         except Indefinite as error:
@@ -102,14 +106,14 @@ class Connection(RespConnection):
             return answer
         code = str(answer).partition(" ")[0]
         if code in _LOGIN:
-            raise NotAsSaid(f"{self._name} {_LOGIN[code]} ({answer})")
+            raise Misconfigured(f"{self._name} {_LOGIN[code]} ({answer})")
         if "unknown command" in str(answer):
-            raise NotAsSaid(f"{self._name} is not Redis 6.2 or later: {answer}")
+            raise Misconfigured(f"{self._name} is not Redis 6.2 or later: {answer}")
         raise NotSent(f"{self._name} refuses {command[0]}: {answer}")
 
 
 class Primary:
-    """Whom a client sends to: the primary in the eyes of the member that it is at home at. A `Guide`.
+    """A `Guide` that follows the primary reported by the client's home member. A `Guide`.
 
     Where nobody answers at home, it is whom it was before.
     """
@@ -124,38 +128,38 @@ class Primary:
         """`clock` counts seconds."""
         self._members = members
         self._connect = connect
-        self._timeout_s = min(timeout_s, LOOK_EVERY_S)
+        self._timeout_s = min(timeout_s, POLL_EVERY_S)
         self._clock = clock
         self._home: PeerAddress | None = None
-        self._way: Connected | None = None
-        self._look_at = 0.0
+        self._connection: Connected | None = None
+        self._poll_at = 0.0
         self._named: tuple[bytes, int] | None = None
-        """As home calls the primary, if that is another."""
+        """The primary's address as the home member reports it, if that is a replica."""
         self._resolve_at = 0.0
         self._found: PeerAddress
 
-    def whom(self, home: PeerAddress) -> PeerAddress:
-        """See `Guide`."""
+    def target(self, home: PeerAddress) -> PeerAddress:
+        """Returns the primary, asking `home` again if the last answer is old."""
         if home is not self._home:
             self.close()
             self._home = self._found = home
-            self._look_at, self._named = self._clock(), None
-        if self._clock() >= self._look_at:
+            self._poll_at, self._named = self._clock(), None
+        if self._clock() >= self._poll_at:
             try:
-                self._way = self._way or self._connect(home, self._timeout_s)
-                self._heed(home, self._way.request(("ROLE",), self._timeout_s).value)
+                self._connection = self._connection or self._connect(home, self._timeout_s)
+                self._handle_reply(home, self._connection.request(("ROLE",), self._timeout_s).value)
             except ClientError:
                 self.close()
-            self._look_at = self._clock() + LOOK_EVERY_S
+            self._poll_at = self._clock() + POLL_EVERY_S
         return self._found
 
     def close(self) -> None:
-        """See `Guide`."""
-        if self._way:
-            self._way.close()
-            self._way = None
+        """Closes the connection to the home member."""
+        if self._connection:
+            self._connection.close()
+            self._connection = None
 
-    def _heed(self, home: PeerAddress, role: Any) -> None:
+    def _handle_reply(self, home: PeerAddress, role: Any) -> None:
         if not isinstance(role, list):
             return
         if role[0] != b"slave":

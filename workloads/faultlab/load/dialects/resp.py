@@ -14,7 +14,7 @@ from faultlab.load.dialects.tcp import TcpConnection
 
 
 class NotResp(Indefinite):
-    """What came is no RESP; `received` is how it begins."""
+    """The reply is not RESP; `received` holds its first bytes."""
 
     def __init__(self, received: bytes, error: Exception) -> None:
         super().__init__(f"{type(error).__name__}: {error}")
@@ -22,14 +22,14 @@ class NotResp(Indefinite):
 
 
 class RespConnection(TcpConnection):
-    """Asks and waits for the answer."""
+    """A connection that sends one RESP command at a time and waits for the reply."""
 
     def __init__(self, host: str, port: int, timeout_s: float) -> None:
         super().__init__(host, port, timeout_s)
         self._reader = hiredis.Reader(replyError=hiredis.ReplyError)
 
     def exchange(self, command: tuple[str, ...], deadline: float) -> Any:
-        """What hiredis makes of the answer; an error reply is returned, not raised. Raises Indefinite."""
+        """Sends a command and parses the reply; an error reply is returned, not raised. Raises Indefinite."""
         self.send(hiredis.pack_command(command), deadline)
         received = b""
         try:

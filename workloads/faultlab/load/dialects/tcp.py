@@ -1,4 +1,4 @@
-"""One TCP connection to a member. What goes wrong before it stands is NotSent, afterwards Indefinite."""
+"""A TCP connection to a member. Failures raise NotSent while connecting and Indefinite afterwards."""
 
 import socket
 
@@ -8,7 +8,7 @@ from faultlab.load.dialects.wires import wire_of
 
 
 class TcpConnection:
-    """A blocking one (a gevent one where gevent has patched sockets). Not for two users at once.
+    """A blocking connection, cooperative if gevent has patched sockets. Not for two users at once.
 
     Deadlines are moments of `time.monotonic()`.
     """
@@ -32,7 +32,7 @@ class TcpConnection:
             raise _indefinite(error) from error
 
     def receive(self, deadline: float, at_most: int = 65536) -> bytes:
-        """What comes next, at least one byte; raises Indefinite where nothing does."""
+        """Receives at least one byte, or raises Indefinite."""
         try:
             received = self._wire.receive(at_most, deadline)
         except OSError as error:

@@ -1,4 +1,4 @@
-"""How bytes leave and arrive: by a blocking socket, or by one that gives way to other clients while it waits.
+"""Socket I/O, either blocking or yielding to other greenlets.
 
 Where gevent has patched sockets, each call on one makes a timer, asks twice and passes through half a dozen
 functions. That costs a client more than the operation that it is for. So a connection there keeps one watcher
@@ -17,26 +17,26 @@ SHORTEST_S: Final = 0.001
 
 
 class Wire(Protocol):
-    """One way to a member."""
+    """A byte stream to a member."""
 
     def send(self, data: bytes, deadline: float) -> None: ...
 
     def receive(self, at_most: int, deadline: float) -> bytes:
-        """What comes next; nothing where the other side has closed."""
+        """Receives the next bytes; empty if the peer has closed."""
         ...
 
     def close(self) -> None: ...
 
 
 def wire_of(connected: socket.socket) -> Wire:
-    """The fastest there is here."""
+    """Wraps the socket in the fastest available wire."""
     if type(connected).__module__.startswith("gevent"):
         return HubWire(connected)
     return BlockingWire(connected)
 
 
 class BlockingWire:
-    """Of a thread of its own."""
+    """A wire that blocks its thread."""
 
     def __init__(self, connected: socket.socket) -> None:
         self._socket = connected
@@ -54,7 +54,7 @@ class BlockingWire:
 
 
 class HubWire:
-    """Of one greenlet among many."""
+    """A wire that yields to the gevent hub while it waits."""
 
     def __init__(self, connected: socket.socket) -> None:
         from gevent import get_hub
@@ -66,9 +66,9 @@ class HubWire:
         self._readable: Any = self._hub.loop.io(self._socket.fileno(), 1)
         self._timer: Any = None
         self._rings = float("inf")
-        """When the timer does."""
+        """When the timer fires."""
         self._deadline = 0.0
-        """Of what is waited for now; infinite while nothing is."""
+        """The deadline of the current wait; infinite between waits."""
         self._late = False
         self._closed = False
 
@@ -107,7 +107,7 @@ class HubWire:
             raise TimeoutError
 
     def _set_timer(self) -> None:
-        """One that looks at the deadline when it rings: most answers come long before."""
+        """Starts a timer that rechecks the deadline when it fires, since most replies arrive much earlier."""
         if self._timer is not None:
             self._timer.close()
         self._rings = self._deadline
@@ -115,7 +115,7 @@ class HubWire:
         self._timer.start(self._ring)
 
     def _ring(self) -> None:
-        """In the hub, which must not wait."""
+        """Handles the timer. Runs in the hub, so it must not block."""
         self._timer.close()
         self._timer = None
         if self._deadline == float("inf"):

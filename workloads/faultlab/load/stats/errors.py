@@ -10,7 +10,7 @@ from faultlab.contract.load_timeline import ErrorCount
 from faultlab.history.events import EventType
 
 MOST_ERRORS: Final = 50
-"""Different ones that are counted; those after them count as `OTHERS`."""
+"""The limit on distinct errors; further ones count as `OTHERS`."""
 OTHERS: Final = "other errors"
 _LONGEST: Final = 160
 _VARYING: Final = re.compile(r"(?<![\w-])\d(?:[\d.:]*\d)?")
@@ -26,13 +26,13 @@ class ErrorTotal(msgspec.Struct):
 
 
 class Errors:
-    """Of one worker."""
+    """Counts one worker's errors."""
 
     def __init__(self) -> None:
         self._totals: dict[tuple[EventType, str], ErrorTotal] = {}
 
     def add(self, outcome: EventType, error: str, now_ns: int) -> None:
-        """What differs each time, as ports and terms do, makes no other error."""
+        """Counts an error, ignoring variable parts such as ports and terms."""
         key = outcome, _VARYING.sub("…", error)[:_LONGEST]
         if key not in self._totals and len(self._totals) >= MOST_ERRORS:
             key = outcome, OTHERS
@@ -45,7 +45,7 @@ class Errors:
 
 
 def together(all_totals: Iterable[Iterable[ErrorTotal]], ahead_ms: int) -> list[ErrorCount]:
-    """Those of several workers as one, the most frequent first. `ahead_ms`: of the wall clock to theirs."""
+    """Merges the workers' errors, most frequent first. `ahead_ms` is the wall clock's offset from theirs."""
     sums: dict[tuple[EventType, str], tuple[int, int]] = {}
     for totals in all_totals:
         for each in totals:

@@ -1,4 +1,4 @@
-"""Tells Locust's statistics of answered operations, many at once.
+"""Adds answered operations to Locust's statistics in batches.
 
 An event for each of them costs more than the operation does. Locust's own workers hand their numbers to their
 master as entries that it adds to its own, and so does this; errors are rare, and still come as events.
@@ -14,7 +14,7 @@ EVERY_S: Final = 0.25
 
 
 class Successes:
-    """Of one process. `clock` tells seconds since 1970."""
+    """Buffers one process's successes. `clock` returns Unix time in seconds."""
 
     def __init__(self, stats: RequestStats, protocol: str, clock: Callable[[], float]) -> None:
         self._stats = stats
@@ -29,10 +29,10 @@ class Successes:
             latencies = self._latencies[name] = []
         latencies.append(latency_ms)
 
-    def tell(self) -> None:
-        """Hands over what there is; to be called every EVERY_S, and at the end."""
-        told, self._latencies = self._latencies, {}
-        for name, latencies in told.items():
+    def flush(self) -> None:
+        """Passes the buffered latencies to Locust; to be called every EVERY_S, and at the end."""
+        batch, self._latencies = self._latencies, {}
+        for name, latencies in batch.items():
             entry = self._entry(name, latencies)
             self._stats.total.extend(entry)
             self._stats.get(name, self._protocol).extend(entry)
@@ -50,7 +50,7 @@ class Successes:
 
 
 def _rounded(latencies: list[float]) -> dict[int, int]:
-    """How many there were of each, as exactly as Locust keeps them: by two digits."""
+    """Builds a histogram with two significant digits, as Locust does."""
     found: dict[int, int] = {}
     for latency_ms, count in Counter(map(round, latencies)).items():
         digits = max(0, len(str(latency_ms)) - 2)

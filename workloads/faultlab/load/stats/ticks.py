@@ -1,4 +1,4 @@
-"""What became of operations in each quarter of a second, by member: counted by each worker, added up by one.
+"""Counts outcomes by member for each quarter of a second, and sums them over workers.
 
 Ticks end at the same moments of the wall clock everywhere, so those of several workers can be added.
 """
@@ -13,7 +13,7 @@ from faultlab.contract.observatory import TICK_MS
 from faultlab.load.recorder import Completion, Recorder, percentile
 
 PATIENCE_MS: Final = 1500
-"""For so long a tick waits for workers that have not told of it."""
+"""How long a tick waits for missing workers."""
 NS_PER_MS: Final = 1_000_000
 MOST_AT_ONCE: Final = 12
 """A process that was held up for longer has forgotten what was before."""
@@ -25,33 +25,34 @@ class Tick(msgspec.Struct):
 
     end_ms: int
     members: dict[str, tuple[int, int, int]] = {}
-    """What was answered, what failed and what nobody knows, by the member that was asked last. A cas that
-    lost its race was answered."""
+    """The answered, failed and unknown counts, by the member contacted last. A cas that lost its race was
+    answered."""
     p50_ms: float | None = None
     p99_ms: float | None = None
-    """Of what was `ok`; of several workers the worst."""
+    """The latency of ok operations; the worst one across workers."""
 
 
 class Ticker:
-    """Of one worker. `clock` is its recorder's, in nanoseconds; `wall_ms` tells milliseconds since 1970."""
+    """Produces one worker's ticks. `clock` is its recorder's, in nanoseconds; `wall_ms` tells milliseconds
+    since 1970."""
 
     def __init__(self, recorder: Recorder, clock: Callable[[], int], wall_ms: Callable[[], int]) -> None:
         self._recorder = recorder
         self._clock = clock
         self._wall_ms = wall_ms
-        self._told_ms = _end_before(wall_ms())
+        self._reported_ms = _end_before(wall_ms())
 
     def over(self) -> list[Tick]:
         """The ticks that have ended since this was last asked."""
         now_ms, now_ns = self._wall_ms(), self._clock()
         last_ms = _end_before(now_ms)
-        self._told_ms = max(self._told_ms, last_ms - MOST_AT_ONCE * TICK_MS)
+        self._reported_ms = max(self._reported_ms, last_ms - MOST_AT_ONCE * TICK_MS)
         ticks = []
-        while self._told_ms < last_ms:
-            end_ns = now_ns - (now_ms - self._told_ms - TICK_MS) * NS_PER_MS
-            self._told_ms += TICK_MS
+        while self._reported_ms < last_ms:
+            end_ns = now_ns - (now_ms - self._reported_ms - TICK_MS) * NS_PER_MS
+            self._reported_ms += TICK_MS
             done = self._recorder.completed_between(end_ns - TICK_MS * NS_PER_MS, end_ns)
-            ticks.append(tick_of(self._told_ms, done))
+            ticks.append(tick_of(self._reported_ms, done))
         return ticks
 
 
@@ -68,7 +69,7 @@ def tick_of(end_ms: int, completions: list[Completion]) -> Tick:
 
 
 class AllTicks:
-    """Adds up what several workers tell, each in its own time."""
+    """Sums the ticks that workers report at different times."""
 
     def __init__(self, workers: int) -> None:
         self._workers = workers
@@ -81,7 +82,7 @@ class AllTicks:
                 self._open.setdefault(tick.end_ms, []).append(tick)
 
     def over(self, now_ms: int) -> list[Tick]:
-        """In order, each once: those that all workers have told of, or that have waited long enough."""
+        """Returns, once and in order, the ticks that all workers have reported or that have timed out."""
         found = []
         for end_ms in sorted(self._open):
             if len(self._open[end_ms]) < self._workers and end_ms > now_ms - PATIENCE_MS:

@@ -1,4 +1,4 @@
-"""What the Faults tab shows: the load's own operations beside what the operator tells of the lab.
+"""The data of the Faults tab: the load's operations and the operator's updates about the lab.
 
 Everything is kept as it is sent, up to a bound. Whatever has a type and an id is state, and the last of each
 counts: where the oldest changes had to go, a reader begins with the state that they have led to.
@@ -23,7 +23,8 @@ _Key = tuple[str, str]
 
 
 class Timeline:
-    """`life` tells this timeline's ids from those of another load at the same address."""
+    """A bounded log of changes. `life` distinguishes its ids from those of another load at the same
+    address."""
 
     def __init__(self, life: str, *, most_bytes: int = MOST_BYTES) -> None:
         self._life = life
@@ -31,17 +32,17 @@ class Timeline:
         self._kept: deque[tuple[Change, bytes]] = deque()
         self._bytes = 0
         self._before: dict[_Key, bytes] = {}
-        """The state to which all led that is not kept any more."""
+        """The state produced by the evicted changes."""
         self._now: dict[_Key, Change] = {}
         self._end = 0
         """How many changes there ever were."""
         self._noted = 0
         self._page = ""
-        self._told = False
+        self._has_news = False
 
-    def hear(self, news: LabNews) -> None:
-        """What the operator tells."""
-        self._told = True
+    def add_news(self, news: LabNews) -> None:
+        """Adds an update from the operator."""
+        self._has_news = True
         self._page = news.page or self._page
         for change in news.changes:
             if isinstance(change, Lab):
@@ -50,22 +51,22 @@ class Timeline:
                 self._add(change)
 
     def tick(self, tick: Tick) -> None:
-        """What the load has done."""
+        """Adds the load's counts for one tick."""
         ok, fail, info = (sum(counts[place] for counts in tick.members.values()) for place in range(3))
         loads = {LOAD_ID: Slice(ok, fail, info, tick.p50_ms, tick.p99_ms)}
         for member, counts in tick.members.items():
             loads[f"{LOAD_ID} {member}"] = Slice(*counts)
         self._add(TickChange(tick.end_ms, loads=loads))
 
-    def look(self, load: Load, changes: Sequence[LoadChange], start_ms: int) -> None:
-        """What the load is, and who has changed it. `start_ms`: the history's 0 on the wall clock."""
+    def add_load(self, load: Load, changes: Sequence[LoadChange], start_ms: int) -> None:
+        """Adds the load's state and its new changes. `start_ms`: the history's 0 on the wall clock."""
         self._add(load)
         for change in changes[self._noted :]:
             self._add(_mark(change, start_ms))
         self._noted = len(changes)
 
     def read(self, after: str, now_ms: int, errors: Iterable[ErrorCount] = ()) -> TimelineNews:
-        """All that has happened since the answer with this id; all that is kept where that is not known."""
+        """Returns the changes after this id, or everything retained if the id is unknown."""
         first = self._end - len(self._kept)
         life, _, number = after.rpartition("-")
         begin = int(number) if life == self._life and number.isdecimal() and len(number) < 16 else -1
@@ -85,7 +86,7 @@ class Timeline:
             whole=whole,
             more=begin < self._end,
             page=self._page,
-            told=self._told,
+            told=self._has_news,
             errors=tuple(errors),
             changes=tuple(map(msgspec.Raw, found)),
         )
@@ -126,7 +127,7 @@ class Timeline:
 
 
 def _key(change: Change) -> _Key | None:
-    """None of what is no state."""
+    """Returns the key of a state change; None for other changes."""
     if isinstance(change, TickChange | Mark | Lab | Gone):
         return None
     return str(change.__struct_config__.tag), change.id

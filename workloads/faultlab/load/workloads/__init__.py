@@ -10,4 +10,4 @@ from faultlab.load.workloads.lists import Lists
 from faultlab.load.workloads.registers import Registers
 
 WORKLOADS: dict[str, type[Workload]] = {each.type: each for each in (Registers, Lists, Counters, Decisions)}
-"""By the type of their keys."""
+"""The workloads, by key type."""

@@ -1,4 +1,4 @@
-"""What a workload is: the operations on one type of key, how each is asked for, and what a reply proves.
+"""The workload interface: the operations on one type of key, how each is asked for, and what a reply proves.
 
 A workload knows nothing of time, members, sessions or failures. `load/mixture.py` decides what is drawn next,
 and on which key. `load/client.py` decides whom it is sent to and how often, and what it means that a member
@@ -20,9 +20,9 @@ class Invocation(NamedTuple):
     f: str
     key: str
     value: Any
-    """What is asked for; None where the key says it all, as for a read."""
+    """The argument; None if there is none, as for a read."""
     type: str = "register"
-    """Of the key, which says whose operation it is."""
+    """The key's type, which selects the workload."""
 
     @property
     def reads_only(self) -> bool:
@@ -31,18 +31,18 @@ class Invocation(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """What a reply proves."""
+    """The outcome that a reply proves."""
 
     type: EventType
     """`ok`: it happened. `fail`: it was decided, and changed nothing. `info`: nobody knows."""
     value: Any = None
-    """What the history says of an operation that is `ok`."""
+    """The value recorded for an ok operation."""
     error: str | None = None
-    """Why it is not."""
+    """The reason for any other outcome."""
 
 
-class Way(Protocol):
-    """Leads to one member, for one operation."""
+class Channel(Protocol):
+    """Carries one operation to one member."""
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Any:
         """The reply to a RESP command, as hiredis parses it: bytes, int, None, or a list of them.
@@ -66,7 +66,7 @@ class Keyspace:
     ) -> None:
         """`in_order`, `number_last`: see `numbered`."""
         self.count = count
-        """Of each type there are so many keys, numbered from 0."""
+        """The number of keys of each type, numbered from 0."""
         self._worker = worker
         self._prefix = prefix
         self._in_order = in_order
@@ -78,7 +78,7 @@ class Keyspace:
         return f"{self._prefix}{name}"
 
     def numbered(self, letter: str, number: int, part: str = "") -> str:
-        """The same of a key that is one of many: `PREFIX-k7`.
+        """Returns the name of a numbered key: `PREFIX-k7`.
 
         In order it is `k000007-PREFIX`: the order of the bytes is that of the numbers, and where keys are
         divided by ranges it can be known before the load has a prefix which go where. With the number last it
@@ -91,22 +91,22 @@ class Keyspace:
         return f"{letter}{number:06}{part}-{self._prefix}".rstrip("-")
 
     def value(self) -> str:
-        """One that nobody has written in this run, so that a read tells whose write it saw."""
+        """Returns a value unique in this run, so that a read identifies the write it saw."""
         self._written += 1
         return f"{self._worker}-{self._written}"
 
 
 class Workload(Protocol):
-    """One process has one of each."""
+    """Draws and performs the operations on one key type. Each process has its own instance."""
 
     def __init__(self, keyspace: Keyspace) -> None: ...
 
     type: ClassVar[str]
-    """What its keys are; no other workload touches them."""
+    """The type of its keys, which no other workload touches."""
     changes: ClassVar[tuple[str, ...]]
     """Its operations beside READ, each with its weight in a LoadTest's `mix`."""
     model: ClassVar[str]
-    """Of `faultlab.checker.MODELS`: what judges a history of this workload alone."""
+    """The name in `faultlab.checker.MODELS` that checks a history of this workload alone."""
 
     def draw(self, f: str, number: int) -> Invocation:
         """An operation on key `number`: READ or one of `changes`, as asked for, or another in its place."""
@@ -116,16 +116,16 @@ class Workload(Protocol):
         """The final read: of each key that this process or another may have changed."""
         ...
 
-    def perform(self, way: Way, operation: Invocation, timeout_s: float) -> Answer:
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
         """Asks for the operation once. Called again where it is to be sent again: with the same command."""
         ...
 
 
 def unexpected(operation: Invocation, reply: Any) -> Answer:
-    """For a reply that the command cannot have: nobody knows what the member did."""
+    """Classifies an impossible reply as `info`, since its effect is unknown."""
     return Answer("info", error=f"unexpected reply to {operation.f}: {reply!r}"[:200])
 
 
 def text(value: bytes | None) -> str | None:
-    """As a history holds it; what is not UTF-8 survives the way there and back."""
+    """Decodes a value for the history; invalid UTF-8 survives the round trip."""
     return None if value is None else value.decode("utf-8", "surrogateescape")

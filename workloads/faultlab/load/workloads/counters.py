@@ -11,9 +11,9 @@ Every incr is answered with a number of its own, so one that was applied twice s
 from faultlab.load.workloads.contract import (
     READ,
     Answer,
+    Channel,
     Invocation,
     Keyspace,
-    Way,
     Workload,
     text,
     unexpected,
@@ -21,7 +21,7 @@ from faultlab.load.workloads.contract import (
 
 
 class Counters(Workload):
-    """Nothing has to be remembered to count on."""
+    """Reads and increments counters, keeping no state."""
 
     type = "counter"
     changes = ("incr",)
@@ -35,17 +35,17 @@ class Counters(Workload):
         return Invocation(f, self._keyspace.numbered("c", number), None, self.type)
 
     def last(self) -> list[Invocation]:
-        """Every counter."""
+        """Returns a read of every counter."""
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
-    def perform(self, way: Way, operation: Invocation, timeout_s: float) -> Answer:
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
         """A number comes as text from GET, and as a number from INCR."""
         if operation.f == READ:
-            reply = way.request(("GET", operation.key), timeout_s)
+            reply = channel.request(("GET", operation.key), timeout_s)
             if reply is None or isinstance(reply, bytes):
                 return Answer("ok", text(reply))
         else:
-            reply = way.request(("INCR", operation.key), timeout_s)
+            reply = channel.request(("INCR", operation.key), timeout_s)
             if isinstance(reply, int):
                 return Answer("ok", reply)
         return unexpected(operation, reply)

@@ -1,4 +1,4 @@
-"""Decisions: a group agrees on one value, and everybody who asks is told which.
+"""Decisions: a group agrees on one value, and returns it to every client.
 
 | operation | its value | command | `ok` |
 |---|---|---|---|
@@ -11,9 +11,9 @@ There is one decision, whatever number is drawn. To propose again is harmless, s
 from faultlab.load.workloads.contract import (
     READ,
     Answer,
+    Channel,
     Invocation,
     Keyspace,
-    Way,
     Workload,
     text,
     unexpected,
@@ -31,20 +31,20 @@ class Decisions(Workload):
         self._keyspace = keyspace
 
     def draw(self, f: str, number: int) -> Invocation:
-        """On the one decision that there is."""
+        """Draws an operation on the only decision."""
         del number
         return Invocation(
             f, self._keyspace.key("decision"), None if f == READ else self._keyspace.value(), self.type
         )
 
     def last(self) -> list[Invocation]:
-        """What is chosen."""
+        """Returns a read of the chosen value."""
         return [self.draw(READ, 0)]
 
-    def perform(self, way: Way, operation: Invocation, timeout_s: float) -> Answer:
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
         """Both are answered with the value."""
         asked = ("CHOSEN",) if operation.f == READ else ("PROPOSE", str(operation.value))
-        reply = way.request(asked, timeout_s)
+        reply = channel.request(asked, timeout_s)
         if isinstance(reply, bytes) or (reply is None and operation.f == READ):
             return Answer("ok", text(reply))
         return unexpected(operation, reply)

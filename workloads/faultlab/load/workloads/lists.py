@@ -14,9 +14,9 @@ from collections import Counter
 from faultlab.load.workloads.contract import (
     READ,
     Answer,
+    Channel,
     Invocation,
     Keyspace,
-    Way,
     Workload,
     text,
     unexpected,
@@ -38,7 +38,7 @@ class Lists(Workload):
         self._appended: Counter[int] = Counter()
 
     def draw(self, f: str, number: int) -> Invocation:
-        """On the list that this process has come to."""
+        """Draws an operation on this process's current list."""
         key = self._key(number, self._reached(number))
         if f == READ:
             return Invocation(READ, key, None, self.type)
@@ -53,15 +53,15 @@ class Lists(Workload):
             for part in range(self._reached(number) + 2)
         ]
 
-    def perform(self, way: Way, operation: Invocation, timeout_s: float) -> Answer:
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
         """An append is answered with the list's length, which the history has no need of."""
         f, key, value, _ = operation
         if f == READ:
-            reply = way.request(("LRANGE", key, "0", "-1"), timeout_s)
+            reply = channel.request(("LRANGE", key, "0", "-1"), timeout_s)
             if isinstance(reply, list):
                 return Answer("ok", text(b"".join(reply)) if reply else None)
         else:
-            reply = way.request(("RPUSH", key, value), timeout_s)
+            reply = channel.request(("RPUSH", key, value), timeout_s)
             if isinstance(reply, int):
                 return Answer("ok", value)
         return unexpected(operation, reply)

@@ -11,9 +11,9 @@ from faultlab.history.operations import UNEQUAL
 from faultlab.load.workloads.contract import (
     READ,
     Answer,
+    Channel,
     Invocation,
     Keyspace,
-    Way,
     Workload,
     text,
     unexpected,
@@ -42,25 +42,25 @@ class Registers(Workload):
         return Invocation("cas", key, [expected, new], self.type)
 
     def last(self) -> list[Invocation]:
-        """Every register."""
+        """Returns a read of every register."""
         return [self.draw(READ, number) for number in range(self._keyspace.count)]
 
-    def perform(self, way: Way, operation: Invocation, timeout_s: float) -> Answer:
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
         """Remembers what the key holds now, for the next cas."""
         f, key, value, _ = operation
         if f == READ:
-            reply = way.request(("GET", key), timeout_s)
+            reply = channel.request(("GET", key), timeout_s)
             if reply is None or isinstance(reply, bytes):
                 self._seen[key] = text(reply)
                 return Answer("ok", self._seen[key])
         elif f == "write":
-            reply = way.request(("SET", key, value), timeout_s)
+            reply = channel.request(("SET", key, value), timeout_s)
             if reply == b"OK":
                 self._seen[key] = value
                 return Answer("ok", value)
         else:
             expected, new = value
-            reply = way.request(("CAS", key, expected, new), timeout_s)
+            reply = channel.request(("CAS", key, expected, new), timeout_s)
             if reply == 1:
                 self._seen[key] = new
                 return Answer("ok", value)
