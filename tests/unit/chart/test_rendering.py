@@ -24,7 +24,8 @@ def test_helm_lint_has_no_complaint() -> None:
 
 
 def test_default_rendering_is_that_of_the_golden_file() -> None:
-    done = template()
+    """The CRDs are left out: other tests compare them with the generated ones."""
+    done = template({"crds": {"enabled": False}})
     assert done.returncode == 0, done.stderr
     if os.environ.get("FAULTLAB_UPDATE_GOLDEN"):
         GOLDEN.write_text(done.stdout)
