@@ -251,7 +251,7 @@ class FaultStatus(_InOrder, Status):
         raise NotImplementedError
 
 
-CHOSEN: Final = Column("Does", ".status.does", description="What it does to whom.")
+CHOSEN: Final = Column("Effect", ".status.does", description="What it does to whom.")
 """Lists have no column of their own: kubectl would show them as JSON."""
 
 

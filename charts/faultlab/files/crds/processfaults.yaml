@@ -455,7 +455,7 @@ spec:
     - name: Action
       type: string
       jsonPath: .spec.action
-    - name: Does
+    - name: Effect
       type: string
       jsonPath: .status.does
       description: What it does to whom.

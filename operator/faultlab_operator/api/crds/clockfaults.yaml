@@ -417,7 +417,7 @@ spec:
     subresources:
       status: {}
     additionalPrinterColumns:
-    - name: Does
+    - name: Effect
       type: string
       jsonPath: .status.does
       description: What it does to whom.

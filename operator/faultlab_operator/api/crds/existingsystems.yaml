@@ -265,7 +265,7 @@ spec:
       type: string
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
       description: Why, or why not.
-    - name: Speaks
+    - name: Protocol
       type: string
       jsonPath: .spec.speaks
       description: How clients talk to it.

@@ -154,7 +154,7 @@ class ExistingSystem(Resource):
             description="All members serve and follow one leader.",
         ),
         Column("Reason", '.status.conditions[?(@.type=="Ready")].reason', description="Why, or why not."),
-        Column("Speaks", ".spec.speaks", description="How clients talk to it."),
+        Column("Protocol", ".spec.speaks", description="How clients talk to it."),
         Column("Leader", ".status.leader", description="Whom most members follow."),
         Column("Term", ".status.term", "integer", "That leader's.", wide=True),
         Column("Members", ".status.readyMembers", description="Ready members out of all members."),
