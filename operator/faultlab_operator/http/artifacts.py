@@ -39,7 +39,7 @@ elsewhere. Its own <meta> names the one script that may run."""
 
 
 class Artifacts:
-    """The handlers."""
+    """Serves runs, live views and artifacts."""
 
     def __init__(self, services: Services, store: RunStore, live: LiveViews) -> None:
         self._services = services

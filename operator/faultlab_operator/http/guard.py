@@ -1,4 +1,4 @@
-"""What browsers may do here, on ports that know no authentication and that may be mapped to a localhost.
+"""Restricts browser requests on ports that know no authentication and that may be mapped to a localhost.
 
 Any web page can make its reader's browser send requests to localhost. So:
 

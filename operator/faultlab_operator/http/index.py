@@ -48,7 +48,7 @@ class Running:
     title: str
     leader: str
     locust_url: str
-    """Of its load's page; empty while there is none, or where no browser reaches it."""
+    """The URL of its load's page; empty while there is none, or where no browser reaches it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,7 +116,7 @@ class Index:
 
 
 def title(shown: Overview) -> str:
-    """Of the browser's tab."""
+    """Returns the title of the browser tab."""
     return f"({len(shown.running)}) Faultlab" if shown.running else "Faultlab"
 
 

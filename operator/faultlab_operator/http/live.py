@@ -21,7 +21,7 @@ from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 
 MAX_EVENTS = 500
-"""In one answer; the next request asks for those after them."""
+"""The limit per response; the next request continues from there."""
 
 MAX_TAILS = 8
 """Runs whose events are held for followers; the longest unused one goes."""
@@ -80,7 +80,7 @@ class LiveViews:
         )
 
     def _cut_edges(self, scenario: Scenario) -> tuple[CutEdge, ...]:
-        """What is cut now."""
+        """Returns the edges that are currently cut."""
         namespace, now = scenario.metadata.namespace, self._services.clock.now()
         cut: list[CutEdge] = []
         for index, entry in enumerate(scenario.spec.timeline):

@@ -24,20 +24,20 @@ from faultlab_operator.services import Services
 log = logging.getLogger(__name__)
 
 TOGETHER_S: Final = 0.1
-"""After the first piece of news others are waited for."""
+"""The delay for batching changes."""
 AGAIN_S: Final = 5.0
-"""Before a load that did not take its news is told again; one of an earlier release never does."""
+"""The delay before retrying a load that rejected an update, as older releases always do."""
 _decode = msgspec.json.Decoder(Change).decode
 
 
 class LoadNews:
-    """`tell` is for the application's `cleanup_ctx`."""
+    """Pushes journal changes to the loads."""
 
     def __init__(self, services: Services, journal: Journal) -> None:
         self._services = services
         self._journal = journal
         self._next: dict[str, int] = {}
-        """By the LoadTest's uid, the number of the first entry that it has not been told."""
+        """The first journal entry not yet sent, by the LoadTest's uid."""
         self._not_before: dict[str, float] = {}
 
     async def tell(self, _app: web.Application) -> AsyncIterator[None]:
@@ -56,7 +56,7 @@ class LoadNews:
                 log.exception("loads could not be told the news")
 
     async def look(self) -> None:
-        """Tells every load that can be reached what is new to it."""
+        """Sends pending changes to every reachable load."""
         services = self._services
         loads = {str(obj["metadata"].get("uid")): obj for obj in services.cache.list("LoadTest")}
         for gone in (self._next.keys() | self._not_before.keys()) - loads.keys():
@@ -87,7 +87,7 @@ class LoadNews:
             self._next[uid] = following
 
     def _news(self, first: int | None) -> tuple[Iterable[Change], int]:
-        """From this number on; all that there is for who has been told nothing, or too long ago."""
+        """Returns the changes from `first` on, or a full snapshot if that is None or no longer retained."""
         read = None if first is None else self._journal.read(first)
         if read is None:
             now_ms = int(self._services.clock.now().timestamp() * 1000)
@@ -98,7 +98,7 @@ class LoadNews:
 
 
 def concerning(system: str, change: Change) -> Change | None:
-    """What of a change is news to the loads of this system (its id); None where nothing is."""
+    """Filters a change down to what concerns this system's loads; None if nothing does."""
     match change:
         case Lab():
             return msgspec.structs.replace(
@@ -131,5 +131,5 @@ def _is_near(system: str, fault: Fault) -> bool:
 
 
 def _without_files(run: Run) -> Run:
-    """They are served beside the lab's page, which the load's is not."""
+    """Drops the run's files, which a load's page cannot link to."""
     return msgspec.structs.replace(run, files={})

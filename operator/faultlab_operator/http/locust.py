@@ -47,7 +47,7 @@ _FRAMES: Final = "frame-ancestors 'none'"
 
 
 class LocustProxy:
-    """The handlers; `session` is the client's lifetime, for `cleanup_ctx`."""
+    """Proxies Locust's pages; `session` is the client's lifetime, for `cleanup_ctx`."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -134,7 +134,7 @@ def _address(pod: Mapping[str, Any]) -> str | None:
 
 
 async def _body(request: web.Request) -> bytes | None:
-    """Whole, since it is small. Raises HTTPRequestEntityTooLarge beyond MAX_BODY."""
+    """Reads the whole request body. Raises HTTPRequestEntityTooLarge beyond MAX_BODY."""
     if not request.body_exists:
         return None
     taken = bytearray()

@@ -1,4 +1,4 @@
-"""What `/metrics` shows of the lab: its systems, faults, loads and runs, as the lab's page sees them.
+"""Renders `/metrics` from the same snapshot of systems, faults, loads and runs as the lab's page.
 
 Nobody is asked anything for it. Loads are shown here and not by themselves: what they have said last is here
 anyway, and their own process has its hands full. Imported when first asked for, as the library takes a while
@@ -19,7 +19,7 @@ from faultlab_operator.http.observatory.lab_snapshot import Looker, State
 
 
 class Spent(NamedTuple):
-    """What a histogram shows: how many took as long as each bound and longer than the one before."""
+    """A histogram's non-cumulative bucket counts and its sum."""
 
     counts: tuple[int, ...]
     sum_s: float

@@ -33,7 +33,7 @@ class Source(NamedTuple):
 
 
 class Scraping:
-    """The handlers."""
+    """Serves scrape targets and proxies the pods' metrics."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -45,7 +45,7 @@ class Scraping:
         ]
 
     async def targets(self, request: web.Request) -> web.Response:
-        """All at the address by which this was asked for: what stands between says how that was called."""
+        """Lists the targets under the host name of this request, or the one that a proxy forwarded."""
         here = request.headers.get("X-Forwarded-Host", request.host)
         found = [{"__metrics_path__": "/metrics", "instance": "operator"}]
         for namespace, pod, _, labels in self._sources():
@@ -56,8 +56,8 @@ class Scraping:
         return web.json_response([{"targets": [here], "labels": labels} for labels in found])
 
     async def scrape(self, request: web.Request) -> web.Response:
-        """As the pod answers. Raises HTTPNotFound for one that has no metrics of the lab, HTTPBadGateway for
-        one that is down."""
+        """Proxies a pod's metrics. Raises HTTPNotFound for one that has no metrics of the lab, HTTPBadGateway
+        for one that is down."""
         wanted = request.match_info["namespace"], request.match_info["pod"]
         url = next((source.url for source in self._sources() if source[:2] == wanted), None)
         if url is None:

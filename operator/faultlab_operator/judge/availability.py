@@ -1,4 +1,4 @@
-"""Numbers that a history says about an outage: failover, unavailability, the load that was offered.
+"""Measures failover, unavailability and the offered load from a history.
 
 All functions are pure. A measure that cannot be stated is None, and its reason says why: a wrong
 number would be believed.
@@ -44,9 +44,9 @@ class Measure:
     ms: float | None
     reason: str
     longer_than_ms: float | None = None
-    """Of a number that cannot be stated because what it would end with never came: how long was waited."""
+    """A lower bound, if the event that ends the measurement never happened."""
     at_most_ms: float | None = None
-    """Of a number that cannot be stated because writes were too few: fewer writes only make a gap longer."""
+    """An upper bound, if writes were too sparse for a number: fewer writes only lengthen a gap."""
 
 
 def offered_writes_per_s(operations: Sequence[Operation], window: Window) -> float:

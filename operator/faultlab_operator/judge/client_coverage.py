@@ -1,4 +1,4 @@
-"""Whether clients were at work at every side of a cut, as the history alone tells it. Pure.
+"""Checks from the history that clients were active on every side of a partition. Pure.
 
 A client is at work from its invocation until it has an answer, however long that takes: a member that is cut
 off lets its clients wait, and one that refuses answers at once, and both are under load. The load is silent
@@ -18,7 +18,7 @@ SHORTEST_SILENCE_NS = NS_PER_S
 TURNS_MISSED = 20
 """A pause is a silence if as many operations would have begun in it at the rate of before the fault."""
 GOOD_PART = 0.25
-"""Of a fault, of the heal or of the settling: silent for longer, and clients saw too little of it."""
+"""The idle fraction of a fault, heal or settle phase above which clients saw too little of it."""
 
 
 @dataclass(frozen=True)
@@ -70,7 +70,7 @@ def _silence(
     longest_ns: int,
     held_up: Sequence[Window],
 ) -> Window | None:
-    """From the first silence in this part on as long as there was silence in all of it, if that is much."""
+    """Returns a window as long as the total idle time, from the first idle gap on; None if that is short."""
     own = [op for op in operations if op.member in side]
     before = sum(1 for op in own if steady.holds(op.start))
     if not before or part.end_ns <= part.start_ns:
@@ -106,7 +106,7 @@ def _pauses(operations: Sequence[Operation], until_ns: int, longest_ns: int) -> 
 
 
 def _merged(windows: Sequence[Window]) -> list[Window]:
-    """In order, and none that overlaps another."""
+    """Sorts the windows and merges those that overlap."""
     merged: list[Window] = []
     for window in sorted(windows, key=lambda each: each.start_ns):
         if merged and window.start_ns <= merged[-1].end_ns:

@@ -1,4 +1,4 @@
-"""What clients were answered, held against what reads show: `acknowledgedWritesKept` and `freshReads`. Pure.
+"""The durability and staleness checks: `acknowledgedWritesKept` and `freshReads`. Pure.
 
 Other than whether there is an order of all operations, these say what became of the data: which writes are
 gone, since when, and who had acknowledged them.
@@ -25,7 +25,7 @@ MAX_SHOWN: Final = 200
 
 @dataclass
 class Answers:
-    """The questions that may be asked of a run."""
+    """Checks one run for lost writes and stale reads."""
 
     run: RecordedRun
     faults: Sequence[Window]

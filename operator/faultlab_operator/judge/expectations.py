@@ -1,4 +1,4 @@
-"""Each thing that a scenario may expect, held against what the run measured.
+"""Checks a scenario's expectations against the run's measurements.
 
 An expectation that cannot be decided is `unknown`, which makes a run Inconclusive: a Pass is only given
 for what was proven.
@@ -25,21 +25,21 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import MembersMeasure
 
 ALWAYS_CHECKED = "invariants"
-"""May be written in `expect`, and says nothing new: each promise of a system has a record in any case."""
+"""Allowed in `expect` but redundant, since every invariant is always checked."""
 
 
 @dataclass(frozen=True)
 class Findings:
-    """What the expectations are held against."""
+    """The results that expectations are checked against."""
 
     history: HistoryChecks
     answers: Answers
     promises: Mapping[str, Promise]
-    """What the run's systems promise at all times."""
+    """The results of the systems' invariants, by name."""
     measures: Mapping[str, Measure]
     """By name, see `MEASURES`."""
     numbers: Mapping[str, Sequence[Stated]]
-    """What the run's systems have measured themselves, by name."""
+    """The systems' own measurements, by name."""
     injected_ns: int | None
     """When the first fault took effect, in wall-clock nanoseconds; None when none was injected."""
     leader_before: str | None
@@ -51,17 +51,17 @@ class Check(NamedTuple):
     """Something that a scenario may expect of any system."""
 
     meaning: str
-    """In words for people, as a question or a promise."""
+    """A description for readers, as a question or a statement."""
     run: Callable[[Mapping[str, Any], Findings], CheckRecord]
-    """Given the entry of `spec.expect`."""
+    """Evaluates an entry of `spec.expect`."""
     safety: bool = False
-    """Its failure is proof of a broken promise, also in a run that does not count otherwise."""
+    """Its failure is proof of a safety violation, also in a run that does not count otherwise."""
     anomaly: str | None = None
     """The name by which its failure can be expected."""
 
 
 def check_expectations(expect: Sequence[Mapping[str, Any]], findings: Findings) -> list[CheckRecord]:
-    """One record for each entry of `spec.expect` in its order, then each promise that is not among them.
+    """One record for each entry of `spec.expect` in its order, then each invariant that is not among them.
 
     Raises SpecError for an expectation that is not known, or that is about no system of this run.
     """
@@ -74,7 +74,7 @@ def check_expectations(expect: Sequence[Mapping[str, Any]], findings: Findings) 
     preventable = {breakable.get(str(entry.get("anomaly"))) for entry in expect if entry.get("preventedBy")}
     records: list[CheckRecord] = []
     asked: dict[str, set[str | None]] = {}
-    """The parts of which something else is said, by promise; None: all."""
+    """The parts with an explicit expectation, by invariant; None stands for all parts."""
     for entry in expect:
         anomaly, name = str(entry.get("anomaly")), str(entry.get("check"))
         if anomaly in ANOMALIES:
@@ -108,8 +108,7 @@ def objections(
     *,
     has_load: bool = True,
 ) -> list[str]:
-    """What a scenario with systems of these kinds, which have these parts, cannot be held to, a sentence for
-    each."""
+    """Returns a message for each expectation that is invalid for these system kinds and parts."""
     systems = [SYSTEMS[kind] for kind in kinds if kind in SYSTEMS]
     promises = [name for system in systems for name in system.checks]
     numbers = [name for system in systems for name in system.measures]
@@ -148,32 +147,32 @@ def _unknown(
 
 
 def _breakable(promises: Iterable[str]) -> dict[str, str]:
-    """By the anomaly that each is when it is broken."""
+    """Maps each anomaly to the invariant that it violates."""
     return {anomaly: name for name in promises if (anomaly := PROMISES[name].anomaly) is not None}
 
 
 def names_of_checks() -> tuple[str, ...]:
-    """What `check` may be in an entry of `spec.expect`, whatever the systems."""
+    """Returns all valid values of `check` in `spec.expect`, for any system."""
     return (*CHECKS, *PROMISES, *NUMBERS, ALWAYS_CHECKED)
 
 
 def names_of_anomalies() -> tuple[str, ...]:
-    """What `anomaly` may be there."""
+    """Returns all valid values of `anomaly` in `spec.expect`."""
     return (*ANOMALIES, *_breakable(PROMISES))
 
 
 def is_proof(name: str) -> bool:
-    """Whether a record of this name that says `fail` proves a broken promise."""
+    """Whether a record of this name that says `fail` proves a safety violation."""
     return _whole(name) in PROMISES or (name in CHECKS and CHECKS[name].safety)
 
 
 def _whole(name: str) -> str:
-    """Of a record about one part: what was promised."""
+    """Strips the part from a record's name, leaving the invariant."""
     return name.partition(" of ")[0]
 
 
 def meaning_of(name: str) -> str:
-    """What a record of this name was looked at for, in words for people."""
+    """Returns the description of the check with this name."""
     check = PROMISES.get(_whole(name)) or CHECKS.get(name) or NUMBERS.get(name)
     return check.meaning if check is not None else "An anomaly that this scenario expects to find."
 
@@ -193,7 +192,7 @@ def _opposite(entry: Mapping[str, Any], found: CheckRecord) -> CheckRecord:
 
 
 def _linearizable(entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
-    """As an anomaly it is looked for whatever the system promises."""
+    """Checks the promised consistency, or strict linearizability if an anomaly is expected."""
     return findings.history.linearizable if "anomaly" in entry else _promised(entry, findings)
 
 
@@ -257,8 +256,8 @@ def _at_most(entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
 
 
 def _number_at_most(entry: Mapping[str, Any], stated: Sequence[Stated]) -> CheckRecord:
-    """Of several systems the greatest number counts. Where one has none, only a greater one than allowed
-    decides."""
+    """Checks the largest value over all systems against the limit. Where one has none, only a greater one
+    than allowed decides."""
     name, limit = str(entry["check"]), str(entry.get("atMost", ""))
     try:
         at_most = float(limit)
@@ -299,6 +298,6 @@ CHECKS: Mapping[str, Check] = {
 NUMBERS: Mapping[str, MembersMeasure] = {
     name: measure for system in SYSTEMS.values() for name, measure in system.measures.items()
 }
-"""What the systems that there are measure themselves, by name."""
+"""The measures of all system kinds, by name."""
 ANOMALIES: Mapping[str, str] = {check.anomaly: name for name, check in CHECKS.items() if check.anomaly}
-"""The check that finds each."""
+"""Maps each anomaly to the check that finds it."""

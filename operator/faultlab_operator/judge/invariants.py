@@ -1,6 +1,6 @@
-"""What the run's systems promise at all times, held against their members' own events. Pure.
+"""Checks the systems' invariants against their members' events. Pure.
 
-The promises are the systems' own (`System.checks`). Always checked, whatever a scenario expects, of each
+The invariants are the systems' own (`System.checks`). Always checked, whatever a scenario expects, of each
 system by itself and of each of its parts: what the members of one say proves nothing of another.
 """
 
@@ -25,13 +25,13 @@ MAX_GUILTY_EVENTS = 20
 PROMISES: Final[Mapping[str, MembersCheck]] = {
     name: check for system in SYSTEMS.values() for name, check in system.checks.items()
 }
-"""Those of all systems that there are."""
+"""The invariants of all system kinds, by name."""
 _ORDER: Final = ("fail", "unknown", "pass")
-"""What one system's record says of a promise that several make: the worst."""
+"""Results from worst to best; the worst counts if several systems share an invariant."""
 
 
 class Whose(NamedTuple):
-    """Who promised: a system, or one of its parts."""
+    """The system, or part of one, that an invariant was checked for."""
 
     system: str
     part: str | None
@@ -42,23 +42,23 @@ class Whose(NamedTuple):
 
 @dataclass(frozen=True)
 class Promise:
-    """What became of one promise."""
+    """The results of one invariant, by scope."""
 
     name: str
     found: Mapping[Whose, CheckRecord]
 
     def of(self, part: str) -> CheckRecord:
-        """Of one part alone."""
+        """Returns the result for one part."""
         own = {whose: record for whose, record in self.found.items() if whose.part == part}
         return msgspec.structs.replace(_of_all(own), name=f"{self.name} of {part}")
 
     def of_all(self, but: Collection[str | None] = ()) -> CheckRecord | None:
-        """Of all who promised it, except some parts; None where nobody is left."""
+        """Combines the results of all scopes except some parts; None if none remains."""
         left = {whose: record for whose, record in self.found.items() if whose.part not in (but or ())}
         return _of_all(left) if left else None
 
     def unasked(self, but: Collection[str | None]) -> CheckRecord | None:
-        """What has to be said of it though no scenario asks; None where nothing could have broken it."""
+        """Returns the result to report without an expectation; None if nothing could have violated it."""
         found = self.of_all(but)
         return None if found is None or (PROMISES[self.name].idle and not found.operations) else found
 
@@ -66,8 +66,7 @@ class Promise:
 def check_promises(
     record: RunRecord, events: Iterable[RunEvent], history: Sequence[Event], judge: Judge
 ) -> dict[str, Promise]:
-    """What became of each promise, by its name; `unknown` where the members said nothing that could be
-    compared."""
+    """Checks every invariant; the result is `unknown` if the members reported no relevant events."""
     said = _by_member(events)
     found: dict[str, dict[Whose, CheckRecord]] = {}
     for name, kind in record.kinds_of_systems.items():
@@ -95,12 +94,12 @@ class Stated(NamedTuple):
 
 
 def accounts(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, Account]:
-    """What the run's systems themselves have to say of it, by system."""
+    """Collects each system's own account of the run."""
     return {name: system.account(own) for name, system, own in _systems(run, faults)}
 
 
 def numbers(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, list[Stated]]:
-    """What the run's systems themselves have measured, by its name."""
+    """Collects the systems' own measurements, by name."""
     found: dict[str, list[Stated]] = {}
     for name, system, own in _systems(run, faults):
         for measure, each in system.measures.items():
@@ -159,7 +158,7 @@ def _held_against(name: str, check: MembersCheck, events: Sequence[RunEvent]) ->
 
 
 def _both(by_events: CheckRecord, by_history: CheckRecord, check: MembersCheck) -> CheckRecord:
-    """The answer where both have the same; of members that report only what is wrong, silence is one."""
+    """Combines the results from events and history. Silence is a pass if members only report violations."""
     by_members: Literal["fail", "pass"] = "fail" if by_events.result == "fail" else "pass"
     result, message = by_history.result, by_events.message if by_members == "fail" else by_history.message
     if result == "unknown" and by_history.operations:
@@ -183,8 +182,8 @@ def _both(by_events: CheckRecord, by_history: CheckRecord, check: MembersCheck) 
 
 
 def _of_all(found: Mapping[Whose, CheckRecord]) -> CheckRecord:
-    """One record for a promise that several make; each is named with what was found of it. Who had no
-    opportunity to break it says nothing beside one who had."""
+    """Merges the records of several scopes, naming each. Scopes with no opportunity for a violation are left
+    out if another had one."""
     by_whom = found
     if all(PROMISES[record.name].idle for record in found.values()):
         by_whom = {whose: record for whose, record in found.items() if record.operations} or found

@@ -1,4 +1,4 @@
-"""Who led, and from when to when, by the members' own events. Pure."""
+"""Derives leadership periods from the members' own events. Pure."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -8,7 +8,7 @@ from faultlab.contract.run import RunEvent
 
 @dataclass(frozen=True)
 class Reign:
-    """One member in office. Times in nanoseconds on the history's clock."""
+    """One member's period as leader. Times in nanoseconds on the history's clock."""
 
     leader: str
     term: int | None
@@ -24,7 +24,7 @@ class Reign:
 
 
 def reigns(events: Iterable[RunEvent], members: Sequence[str]) -> list[Reign]:
-    """Every time in office of these members, in the order in which they began."""
+    """Returns the members' leadership periods, ordered by start."""
     found: list[Reign] = []
     open_reigns: dict[str, Reign] = {}
     placed = [event for event in events if event.source == "member" and event.subject in members]
@@ -43,8 +43,8 @@ def reigns(events: Iterable[RunEvent], members: Sequence[str]) -> list[Reign]:
 
 
 def is_election(event: RunEvent) -> bool:
-    """Whether a member took office. Where proposers outbid each other all the time they tell it as a detail:
-    nobody is in office there."""
+    """Whether a member became leader. Competing proposers report their wins as details, which do not
+    count."""
     return event.type == "LeaderElected" and event.weight != "detail"
 
 
@@ -56,7 +56,6 @@ def _ends(event: RunEvent) -> bool:
 
 
 def leading(reigns: Sequence[Reign], time_ns: int) -> Reign | None:
-    """Who leads at that time: of several that take themselves for it, the one of the latest term, or where
-    there are no terms the one elected last."""
+    """Returns the leader at that time: the claimant with the highest term, or else the last elected."""
     holding = [reign for reign in reigns if reign.holds(time_ns)]
     return max(holding, key=lambda reign: (reign.term or 0, reign.start_ns), default=None)

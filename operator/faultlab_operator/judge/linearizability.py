@@ -1,4 +1,4 @@
-"""The clients' history against what the system promises: the checker's answers as check records."""
+"""Runs the checker on the clients' history and converts its results into check records."""
 
 import time
 from collections.abc import Callable, Sequence
@@ -13,9 +13,9 @@ from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_S
 
 MODEL = "mixed"
-"""What the load offers: each key a register with compare-and-set, a list or a counter."""
+"""The model of the load: each key is a register with compare-and-set, a list or a counter."""
 STALE_MODEL = "stale-reads"
-"""What `reads: stale` promises, as the checker has it."""
+"""The checker's model for `reads: stale`."""
 
 STALE_NOTE = (
     "judged by what {} promises, not as linearizable (writes have one order; every read "
@@ -62,7 +62,7 @@ class HistoryChecks:
         return self._ask("promisedReads", STALE_MODEL, STALE_NOTE.format(self.weak_reads))
 
     def ask_of(self, events: Sequence[Event], model: str) -> CheckRecord:
-        """Whether a part of the history is as another model has it."""
+        """Checks part of the history against another model."""
         return replace(self, events=events)._ask(model, model, "")
 
     def _ask(self, name: str, model: str, note: str) -> CheckRecord:
@@ -105,7 +105,7 @@ def _window(found: CheckResult) -> dict[str, Any]:
 
 
 def in_full(operation: Operation) -> dict[str, Any]:
-    """An operation as evidence shows it."""
+    """Serializes an operation for a check's evidence."""
     return {
         "index": operation.index,
         "process": operation.process,

@@ -14,11 +14,11 @@ LATE_MS: Final = 250.0
 TOO_LATE_MS: Final = 500.0
 """Where half of the answers take as long before any fault, an outage cannot be told from an everyday one."""
 MET: Final = 0.9
-"""The part of a rate that has to be done for it to be managed."""
+"""The fraction of the requested rate that counts as keeping up."""
 
 
 def too_slow(arrival: Mapping[str, Any], operations: Sequence[Operation], steady: Window) -> str | None:
-    """Why nothing can be told from a run on such a machine, None where something can.
+    """Returns why the machine was too slow for a valid run, or None.
 
     In a closed loop many users make long queues by themselves; that is no sign of a slow machine.
     """
@@ -34,7 +34,7 @@ def too_slow(arrival: Mapping[str, Any], operations: Sequence[Operation], steady
 def what_was_managed(
     arrival: Mapping[str, Any], operations: Sequence[Operation], steady: Window, faults: Sequence[Window]
 ) -> tuple[str, ...]:
-    """What everybody has to know who reads the run's numbers; nothing where the machine kept up.
+    """Returns notes on how a slow machine affected the numbers; empty if it kept up.
 
     `steady` is the last stretch before the first fault.
     """
@@ -63,6 +63,6 @@ def what_was_managed(
 
 
 def median_ms(operations: Sequence[Operation]) -> float | None:
-    """Of the answers that were `ok`, counted from when each operation was due."""
+    """Returns the median latency of ok operations, measured from their scheduled start."""
     latencies = [op.latency for op in operations if op.outcome == "ok" and op.latency is not None]
     return median(latencies) / NS_PER_MS if latencies else None

@@ -1,4 +1,4 @@
-"""A run as its directory has it, read whole: for the judge, the report, and whoever compares runs."""
+"""Loads a run's directory for the judge, the report and comparisons."""
 
 from dataclasses import dataclass
 from functools import cached_property
@@ -20,7 +20,7 @@ LAG_NS = 2 * NS_PER_S
 
 @dataclass(frozen=True)
 class RecordedRun:
-    """What the directory holds."""
+    """The contents of a run's directory."""
 
     record: RunRecord
     history: list[Event]
@@ -30,7 +30,7 @@ class RecordedRun:
 
     @cached_property
     def rivals(self) -> tuple[str, ...]:
-        """Who leads in the end where several do, without terms that tell whose reads count; mostly nobody."""
+        """The members that all claim leadership at the end, with no terms to rank them; usually empty."""
         if not self.operations:
             return ()
         end_ns = self.operations[-1].start
@@ -41,8 +41,8 @@ class RecordedRun:
 
     @cached_property
     def kept(self) -> Kept:
-        """What became of the acknowledged writes. Of nothing can it be said as long as there are rivals, or
-        where nobody reads again in the end, as a load does."""
+        """The fate of the acknowledged writes; undecided with rival leaders or without a load's final
+        read."""
         if self.rivals or not self.record.has_load:
             return Kept(0, [], 0, 0)
         return what_was_kept(self.operations, LAG_NS if self.record.weak_reads else 0)
@@ -65,7 +65,7 @@ def load_run(directory: Path) -> RecordedRun:
 
 
 def _until_done(events: list[RunEvent]) -> list[RunEvent]:
-    """Without what members say while they are taken down: they hand over, one to the next."""
+    """Drops the events of the teardown, during which members hand leadership on."""
     ends = [each for each in events if each.type == "PhaseChanged" and each.subject == "Done"]
     if not ends:
         return events

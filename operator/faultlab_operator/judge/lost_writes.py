@@ -1,4 +1,4 @@
-"""What was acknowledged and reads do not show: writes that are gone, and reads that are stale.
+"""Finds lost writes and stale reads.
 
 Both are told from the history alone, key by key, and only where no order of the operations explains it. Two
 operations have a certain order where one was answered before the other began; equal times leave it open. A
@@ -22,7 +22,7 @@ from faultlab.history.operations import READS, Operation
 
 
 class Gone(NamedTuple):
-    """What the last reads of a key do not show."""
+    """The writes missing from a key's final reads."""
 
     writes: list[Operation]
     """In the order in which they were acknowledged."""
@@ -31,18 +31,18 @@ class Gone(NamedTuple):
 
 
 class StaleRead(NamedTuple):
-    """A read that began after something newer had been acknowledged than it shows."""
+    """A read that misses a write acknowledged before it began."""
 
     read: Operation
     newer: Operation
-    """The first that was acknowledged of those that it should show."""
+    """The earliest acknowledged write that the read misses."""
 
 
 class Kept(NamedTuple):
-    """What became of the acknowledged writes."""
+    """The result of the durability check."""
 
     judged: int
-    """Of how many it can be said."""
+    """The number of writes that could be checked."""
     gone: list[Operation]
     """In the order in which they were acknowledged."""
     uncounted: int
@@ -54,19 +54,19 @@ class _Key(Protocol):
     """The acknowledged writes of one key, and what reads show of them."""
 
     acknowledged: list[Operation]
-    """In the order in which they were."""
+    """The writes in order of acknowledgement."""
 
     def newer(self, read: Operation) -> Operation | None:
         """The write that makes the read stale."""
         ...
 
     def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
-        """What none of these reads shows of these writes, all acknowledged before the reads began."""
+        """Returns the writes that none of the reads shows; all were acknowledged before the reads began."""
         ...
 
 
 def what_was_kept(operations: Sequence[Operation], lag_ns: int = 0) -> Kept:
-    """Holds the acknowledged writes of each key against its last reads.
+    """Checks the acknowledged writes of each key against its last reads.
 
     These are the ones after all writes, as a load makes them in the end; where a key has none there, its very
     last if it came after all writes of the key. Where reads may be stale, what was acknowledged less than
@@ -91,7 +91,7 @@ def what_was_kept(operations: Sequence[Operation], lag_ns: int = 0) -> Kept:
 
 
 def stale_reads(operations: Iterable[Operation]) -> tuple[int, list[StaleRead]]:
-    """How many reads were looked at, and those that are stale in the order in which they began."""
+    """Returns the number of reads checked, and the stale ones ordered by start."""
     count = 0
     stale = []
     for key, reads in _keys(operations):
@@ -150,7 +150,8 @@ class _Register:
         return Gone([write for write in writes if write.start > over])
 
     def _since(self, read: Operation) -> float:
-        """What began later has covered what the read shows. A value that nobody wrote tells nothing."""
+        """Returns the time after which any new write supersedes the value read. A value that nobody wrote
+        tells nothing."""
         return self._over.get(freeze(read.result), math.inf)
 
 
@@ -202,7 +203,7 @@ class _Counter:
 
 
 def _number(read: Operation) -> float:
-    """What is no number tells nothing."""
+    """Parses a counter's value; infinity for a non-number, which proves nothing."""
     text = str(read.result or 0)
     return int(text) if text.isdecimal() else math.inf
 
@@ -214,4 +215,4 @@ _KINDS: Final[Mapping[frozenset[str], Callable[[Sequence[Operation]], _Key]]] = 
     frozenset({"append"}): _List,
     frozenset({"incr"}): _Counter,
 }
-"""By what was done to a key beside reading it; of other keys nothing is said."""
+"""The key types, by their write operations. Other keys are not checked."""

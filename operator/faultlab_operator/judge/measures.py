@@ -18,7 +18,7 @@ from faultlab_operator.runs.record import RunRecord
 
 @dataclass(frozen=True)
 class Measured:
-    """What a measure is taken from."""
+    """The inputs of a measure."""
 
     record: RunRecord
     operations: Sequence[Operation]
@@ -33,7 +33,7 @@ class Definition(NamedTuple):
     """Something that can be measured of a fault; over a run's faults the longest counts."""
 
     meaning: str
-    """In words for people, as the question that a bound answers."""
+    """The question that a bound answers."""
     take: Callable[[Measured, FaultWindow], Measure]
 
 

@@ -16,13 +16,14 @@ def system_hit_by(fault: FaultRecord, record: RunRecord) -> str:
 
 
 def leader_title(record: RunRecord, name: str) -> str:
-    """See `System.leader_title`."""
+    """Returns the system's word for its leader (`System.leader_title`)."""
     system = SYSTEMS.get(record.kinds_of_systems.get(name, ""))
     return "leader" if system is None else system.leader_title
 
 
 def hearing_under(fault: FaultRecord, record: RunRecord, others: Sequence[FaultRecord] = ()) -> Reachability:
-    """Of the system that the fault touched, with the cuts of `others` that are active at the same time."""
+    """Returns the reachability in the system that the fault touched, with the cuts of `others` that are
+    active at the same time."""
     name = system_hit_by(fault, record)
     cut = [edge for each in (fault, *others) for edge in each.cut_edges]
     ends = {end for edge in cut for end in (edge.source, edge.target)}

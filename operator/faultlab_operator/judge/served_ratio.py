@@ -6,7 +6,7 @@ from typing import Final
 from faultlab.history.operations import UNEQUAL, Operation
 
 NO_CAPACITY: Final = "BUSY"
-"""The code of a refusal: the operation did not happen, because there was too much of everything."""
+"""The error code for a request rejected because of overload."""
 
 
 def share_served(operations: Sequence[Operation], missed: int = 0) -> float | None:

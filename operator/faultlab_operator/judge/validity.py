@@ -1,4 +1,4 @@
-"""Whether a run counts: why a run that broke nothing may still have proven nothing."""
+"""Decides whether a run is valid: one without violations may still prove nothing."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord
 
 STEADY_NS = 5 * NS_PER_S
-"""How much of the time before a fault is looked at: the load's own start is not held against it."""
+"""The length of the baseline before a fault, which leaves out the load's start-up."""
 
 
 @dataclass(frozen=True)
@@ -48,7 +48,7 @@ def fault_windows(record: RunRecord) -> list[FaultWindow]:
 
 
 def load_changes(history: Iterable[Event]) -> tuple[LoadChange, ...]:
-    """What the load pod wrote into its history of who changed the load."""
+    """Extracts the load changes that the load pod recorded in the history."""
     return tuple(
         msgspec.convert(event.value, LoadChange)
         for event in history
@@ -77,7 +77,7 @@ def reasons_not_to_count(
     windows: Sequence[FaultWindow],
     changes: Sequence[LoadChange] = (),
 ) -> list[str]:
-    """Every reason, in the order of the run; empty when the run counts."""
+    """Returns the reasons why the run is invalid, in order of occurrence; empty if it is valid."""
     if failed_to_start(record):
         return [*record.reasons, _how_to_retry(record)]
     reasons = [*record.reasons, *(change.message for change in changes if change.from_outside)]
@@ -111,7 +111,7 @@ def _how_to_retry(record: RunRecord) -> str:
 
 
 def _until(ended: LoadChange | None, windows: Sequence[FaultWindow]) -> list[FaultWindow]:
-    """What of the faults a load saw that has ended by itself, as it was to."""
+    """Clips the fault windows to the load's planned end."""
     if ended is None:
         return list(windows)
     return [
@@ -147,7 +147,7 @@ def _load_falls_short(
 
 
 def arrival(record: RunRecord) -> dict[str, Any]:
-    """When the load's operations were to start. Of a load with a shape no one rate says that."""
+    """Returns the load's arrival settings, without a rate if the load has a shape."""
     load = record.spec.get("load") or {}
     wanted = load.get("arrival") or {}
     return {"mode": wanted.get("mode")} if load.get("shape") else wanted

@@ -38,7 +38,7 @@ from faultlab_operator.runs.record import RunRecord
 
 
 def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocument:
-    """The verdict. `deadline` is of `time.monotonic()`, for the checks.
+    """Judges a run and returns its verdict document. `deadline` is of `time.monotonic()`, for the checks.
 
     Raises SpecError for an expectation that is not known.
     """
@@ -112,7 +112,7 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
 
 
 def decide(checks: Sequence[CheckRecord], not_counting: Sequence[str]) -> tuple[Verdict, list[str]]:
-    """The verdict and its reasons, the deciding ones first."""
+    """Combines check results and validity into a verdict and its reasons, the deciding ones first."""
     violated = [f"{check.name}: {check.message}" for check in checks if check.result == "fail"]
     proof = [check for check in checks if check.result == "fail" and is_proof(check.name)]
     undecided = [f"{check.name} is unknown: {check.message}" for check in checks if check.result == "unknown"]
@@ -124,7 +124,7 @@ def decide(checks: Sequence[CheckRecord], not_counting: Sequence[str]) -> tuple[
 
 
 def _elections(record: RunRecord, events: Sequence[RunEvent]) -> tuple[RunEvent, ...]:
-    """Those of the system under load."""
+    """Returns the elections of the system under load."""
     members = record.members.get(record.under_load, ())
     return tuple(event for event in events if is_election(event) and event.subject in members)
 
@@ -137,7 +137,7 @@ def _leader_at(elections: Sequence[RunEvent], before_ns: int | None) -> str | No
 
 
 def _terms(elections: Sequence[RunEvent], start_ns: int) -> tuple[int, ...]:
-    """Those of the run itself: a system that was there before has had others."""
+    """Returns the terms that began during the run; an existing system has had earlier ones."""
     own = [event.term for event in elections if wall_ns(event.wall_time) >= start_ns]
     return tuple(dict.fromkeys(term for term in own if term is not None))
 

@@ -1,4 +1,4 @@
-"""The members of a past run as they were, put together from what they told. Pure."""
+"""Reconstructs the members' states in a past run from their events. Pure."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
@@ -17,7 +17,7 @@ from faultlab_operator.systems.contract import Place
 
 
 class Members:
-    """Of all systems of one run."""
+    """Tracks the members of all systems of one run."""
 
     def __init__(self, record: RunRecord, id_of_system: Callable[[str], str]) -> None:
         self._began_ms = unix_ms(record.started_at) or 0
@@ -58,7 +58,7 @@ class Members:
                 yield self._document(name, at_ms, name in led)
 
     def _silent(self, events: Sequence[RunEvent]) -> Iterator[RunEvent]:
-        """Members that tell no events were there when the run went on, or it would not have."""
+        """Yields a start event for members that report none: the run only proceeds once they are up."""
         speak = {event.subject for event in events if event.source == "member"}
         began = [e.wall_time for e in events if e.type == "PhaseChanged" and e.subject == "WarmUp"]
         for member in sorted(self._homes.keys() - speak) if began else ():
@@ -81,7 +81,7 @@ def _manifest(record: RunRecord, name: str) -> dict[str, Any]:
 
 
 def _after(view: MemberView, event: RunEvent, is_led: bool) -> MemberView:
-    """What is known of a member once it has told this. Events say what changes, not all that is so."""
+    """Applies an event to a member's view. Events say what changes, not all that is so."""
     status = view.status
     if status is None or event.type == "Started":
         status = MemberStatus(system="", member=view.name, ready=not is_led)

@@ -1,4 +1,4 @@
-"""What became of a past run's operations, tick by tick, and who held which lock. Pure, but for the file."""
+"""Derives outcome counts per tick and lock holders from a past run's history. Pure, but for the file."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,7 +16,7 @@ _MAX_HANDOVERS = 24
 
 
 class _Counts:
-    """Of one tick."""
+    """The counters of one tick."""
 
     def __init__(self) -> None:
         self.ended = {"ok": 0, "fail": 0, "info": 0}
@@ -29,8 +29,8 @@ class _Counts:
 
 
 def ticks(path: Path, since_ms: int, load: str, system: str | None) -> Iterator[Tick | Holds]:
-    """`since_ms`: when the history's time is 0. `load`: the id of whose operations they are. `system`: of the
-    locks that it tells of, where it does. Raises HistoryError."""
+    """Yields a history's ticks and lock holders. `since_ms` is the history's time 0, `load` the load's id and
+    `system` the lock system's id, if any. Raises HistoryError."""
     due: dict[int | str, int] = {}
     held: dict[tuple[str, str], Hold] = {}
     shown: tuple[Hold, ...] = ()

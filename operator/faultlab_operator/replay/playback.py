@@ -54,11 +54,11 @@ from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.systems import SYSTEMS
 
 LONGEST_HISTORY: Final = 256 * 1024**2
-"""Bytes; of a longer one there are no ticks, which a mark says."""
+"""The size limit in bytes; a longer history gets a mark instead of ticks."""
 
 
 class Recorded:
-    """What the run's directory has."""
+    """The record, events and verdict in a run's directory."""
 
     def __init__(self, directory: Path) -> None:
         """Raises RecordError where it is not a run's."""
@@ -72,7 +72,7 @@ class Recorded:
         self.verdict = read_verdict(directory)
 
     def system_id(self, name: str) -> str:
-        """Of a system as `RunRecord.members` calls it."""
+        """Returns the id of a system named as in `RunRecord.members`."""
         kind = self.record.kinds_of_systems.get(name, "")
         return id_of(Key(kind, self.record.namespace, name.rpartition("/")[2]))
 
@@ -96,7 +96,7 @@ def replay(directory: Path, verdict: VerdictDocument | None = None) -> Replay:
 
 
 def _last_of_each(changes: list[Change]) -> Iterator[Change]:
-    """Of what became another several times in one millisecond, the last."""
+    """Keeps only the last change to each object within a millisecond."""
     last: dict[tuple[object, ...], int] = {}
     for number, each in enumerate(changes):
         last[type(each), each.at_ms, getattr(each, "id", number)] = number
@@ -239,7 +239,7 @@ def _fault(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
 
 
 def _marks(run: Recorded) -> Iterator[Mark]:
-    """What members told, and what the run and its load had to say beside their phases."""
+    """Yields the events of the members, the run and its load, except phase changes."""
     home = {member: run.system_id(name) for name, members in run.record.members.items() for member in members}
     for event in run.events:
         if event.weight == "checkpoint" or event.source == "fault" or event.type == "PhaseChanged":
@@ -260,7 +260,7 @@ def _marks(run: Recorded) -> Iterator[Mark]:
 
 
 def _lies(run: Recorded) -> Iterator[Mark]:
-    """The moments at which clients were told what cannot be."""
+    """Marks the moments at which clients got wrong answers."""
     since_ms = unix_ms(run.record.load_started_at)
     if run.verdict is None or since_ms is None:
         return

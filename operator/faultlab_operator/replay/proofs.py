@@ -27,7 +27,7 @@ from faultlab_operator.runs.record import VERDICT_FILE, read_record
 MOST_DRAWN: Final = 40
 """Operations or events of one proof; more cannot be told apart."""
 EXAMPLES: Final = 5
-"""Of writes that are gone: each is a proof by itself."""
+"""The number of lost writes shown; each is a proof by itself."""
 LONGEST_VALUE: Final = 24
 _MODELS: Final = {"linearizable": MODEL, "promisedReads": STALE_MODEL}
 """By the check's name; other checks are called as their model."""
@@ -39,7 +39,7 @@ _REPORTED: Final = {
 
 
 def proofs(directory: Path) -> Proofs:
-    """Of the run that is kept there; none without a verdict. Raises RecordError where it is no run's."""
+    """Reads the proofs of a stored run; none without a verdict. Raises RecordError where it is no run's."""
     verdict = read_verdict(directory)
     if verdict is None:
         return Proofs()
@@ -130,7 +130,7 @@ def _held(known: Course, since_ms: int) -> Iterator[Held]:
 
 
 def _plain(state: str) -> str:
-    """A state as the model shows it, in the words that operations are told in."""
+    """Formats a model's state like the values of operations."""
     try:
         value = json.loads(state)
     except ValueError:
@@ -159,7 +159,7 @@ def _gone(check: CheckRecord, writes: Sequence[Mapping[str, Any]], count: int, s
 
 
 def _operation(found: Mapping[str, Any]) -> Operation:
-    """From what `linearizability.in_full` has made of it."""
+    """Rebuilds an operation from the output of `linearizability.in_full`."""
     return Operation(
         found["index"],
         found["process"],
@@ -210,7 +210,7 @@ def _did(one: Operation) -> str:
 
 
 def _short(value: Any) -> str:
-    """The end says how far a list had come."""
+    """Shortens a value but keeps its end, which shows a list's latest items."""
     text = value if isinstance(value, str) else in_json(value)
     return text if len(text) <= LONGEST_VALUE else f"…{text[1 - LONGEST_VALUE :]}"
 

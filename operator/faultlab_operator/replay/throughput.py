@@ -1,4 +1,4 @@
-"""Throughput in ticks, from totals that loads tell now and then.
+"""Interpolates throughput per tick from the totals that loads report.
 
 A load is asked several times a second at best, and never at the end of a tick. Its totals in between are
 taken to grow evenly, so that ticks add up to what it has counted, and stand where it happened. Pure.
@@ -26,16 +26,16 @@ class _Said(NamedTuple):
 
 
 class Pace:
-    """Of one load."""
+    """Converts one load's totals into ticks."""
 
     def __init__(self) -> None:
         self._said: deque[_Said] = deque(maxlen=KNOWN)
         self._told = (0, 0, 0)
-        """What all ticks so far add up to."""
+        """The sum of all ticks emitted so far."""
         self._heard_ns = -1
 
     def hear(self, status: LoadStatus, now_ms: int) -> None:
-        """The same answer may come again."""
+        """Records a status, ignoring duplicates."""
         if status.monotonic_ns == self._heard_ns:
             return
         self._heard_ns = status.monotonic_ns
@@ -54,7 +54,7 @@ class Pace:
         return bool(self._said) and self._said[-1].at_ms >= end_ms
 
     def slice(self, end_ms: int) -> Slice:
-        """Of the tick that ends then: what was counted since the last one that was asked for."""
+        """Returns the counts between the previous slice and `end_ms`."""
         until = self._until(end_ms)
         ok, fail, info = (max(now - before, 0) for now, before in zip(until, self._told, strict=True))
         self._told = until

@@ -1,4 +1,4 @@
-"""What live views and replays make alike: documents of members, faults and expectations. Pure."""
+"""Builds the documents of members, faults and expectations for both live views and replays. Pure."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -17,7 +17,7 @@ from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS, Place
 
 
 def unix_ms(text: str | None) -> int | None:
-    """Of an RFC 3339 time."""
+    """Converts an RFC 3339 time to Unix milliseconds."""
     return wall_ns(text) // NS_PER_MS if text else None
 
 
@@ -70,7 +70,7 @@ def _member(view: MemberView, place: Place | None) -> Member:
 
 
 def places_of(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
-    """By member; empty where the manifest is not what its kind takes."""
+    """Returns each member's place; empty if the manifest is invalid."""
     try:
         return SYSTEMS[manifest["kind"]].places(manifest)
     except (ValidationError, KeyError):
@@ -78,7 +78,7 @@ def places_of(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
 
 
 def speaks_of(manifest: Mapping[str, Any]) -> str | None:
-    """What clients speak with a system that keeps keys; None where it keeps none, or nobody serves yet."""
+    """Returns a key-value system's client protocol; None for other systems, or if no member serves yet."""
     system = SYSTEMS[manifest["kind"]]
     try:
         parsed = system.resource.parse(manifest)
@@ -89,7 +89,7 @@ def speaks_of(manifest: Mapping[str, Any]) -> str | None:
 
 
 def parsed_fault(manifest: Mapping[str, Any]) -> FaultResource | None:
-    """None where the manifest is not what its kind takes."""
+    """Parses a fault's manifest; None if it is invalid."""
     try:
         fault: FaultResource = FAULTS[manifest["kind"]].resource.parse(manifest)
     except (ValidationError, KeyError):
@@ -98,13 +98,13 @@ def parsed_fault(manifest: Mapping[str, Any]) -> FaultResource | None:
 
 
 def makes_of(fault: FaultResource) -> str | None:
-    """See `FaultKind.makes`."""
+    """Returns the fault's effect on a member, from `FaultKind.makes`."""
     makes: str | None = FAULTS[fault.kind_name].makes(fault)
     return makes
 
 
 def meanings(expect: Sequence[Mapping[str, Any]], checks: Iterable[str]) -> dict[str, str]:
-    """See `Run.meanings`."""
+    """Maps expectations and checks to their descriptions, for `Run.meanings`."""
     asked = {expectation(each): each.get("check") or "" for each in expect}
     return {said: meaning_of(name) for said, name in {**asked, **{name: name for name in checks}}.items()}
 

@@ -1,4 +1,4 @@
-"""What is drawn without any script: throughput, and the members' roles as lanes."""
+"""Draws the static charts: throughput, and the members' roles as lanes."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from html import escape
@@ -10,9 +10,9 @@ from faultlab_operator.report.time_axis import BOTTOM, TOP, Frame, chart, value_
 HEIGHT = 260
 LANE_HEIGHT = 26
 NARROWEST_LABELLED = 80
-"""In pixels."""
+"""The minimum width of a labelled segment, in pixels."""
 MEANINGS = {"preCandidate": "asks whether it could win (pre-vote)"}
-"""Of roles whose names say too little."""
+"""Descriptions of roles whose names are unclear."""
 
 
 HATCH = (
@@ -24,7 +24,7 @@ HATCH = (
 
 
 def legend(*, gone: bool) -> str:
-    """Of `throughput`; `gone`: with lost writes."""
+    """Renders the legend of `throughput`, with lost writes if `gone`."""
     lost = '<span class="swatch gone">writes that succeeded but were lost later</span>' if gone else ""
     return (
         '<p class="legend"><span class="swatch writes">writes that succeeded</span>'
@@ -35,8 +35,8 @@ def legend(*, gone: bool) -> str:
 
 
 def highest_rate(buckets: Buckets) -> float:
-    """What the axis of `throughput` has to reach, in operations a second: the load's. The reads of all keys
-    that follow its last write come as fast as they can, and end where the axis does."""
+    """Returns the load's peak rate in operations per second, for the axis of `throughput`. The reads of all
+    keys that follow its last write come as fast as they can, and end where the axis does."""
     writing = [place for place, bucket in enumerate(buckets.buckets) if bucket.writes]
     load = buckets.buckets[: writing[-1]] if len(writing) > 1 else buckets.buckets
     return max(map(_top, load), default=0) * buckets.per_second
@@ -91,7 +91,7 @@ def lanes(
 
 
 def _colours(roles: Mapping[str, Sequence[Stretch]]) -> dict[str, str]:
-    """Of the roles that do not lead, by name: the quietest is for what members are most of the time."""
+    """Assigns colours to non-leader roles; the most common role gets the most muted one."""
     spent_s: dict[str, float] = {}
     for stretch in (each for lane in roles.values() for each in lane if not each.leads):
         spent_s[stretch.role] = spent_s.get(stretch.role, 0) + stretch.end_s - stretch.start_s

@@ -31,12 +31,12 @@ RESERVE = 500_000
 
 NOT_SET = "not set"
 NOTHING = {milliseconds(None), "-", "- → -"}
-"""What a run says that has no leader, or no such measure."""
+"""The placeholders for a missing leader or measure."""
 MAX_LENGTH = 120
-"""Of a value that is shown; a description may have thousands of characters."""
+"""The maximum length of a displayed value; a description may have thousands of characters."""
 
 WORDS = ("title", "description")
-"""Of a scenario's spec: they change nothing."""
+"""Spec fields that do not affect a run."""
 
 
 class Difference(NamedTuple):
@@ -53,11 +53,11 @@ class Judged(NamedTuple):
     run: RecordedRun
     verdict: VerdictDocument
     changes: Sequence[Change] = ()
-    """Of its `Replay`; without any there is only the drawing."""
+    """The changes of its `Replay`; without any there is only the drawing."""
 
 
 def changed_surroundings(before: VerdictDocument, after: VerdictDocument) -> list[Difference]:
-    """Where and with what they ran, beside their settings."""
+    """Returns the differences in scenario, world and versions."""
     old, new = (
         {
             "scenario": each.scenario,
@@ -92,8 +92,7 @@ def changed_settings(before: Any, after: Any) -> list[Difference]:
 
 
 def _whole(settings: Any) -> Any:
-    """With the defaults of this version: a run that an older one left knows fewer fields. As they are where
-    this version would not take them."""
+    """Fills in current defaults, since older runs have fewer fields. Invalid settings are left unchanged."""
     try:
         spec = Scenario.parse({"metadata": {"name": "compared"}, "spec": settings}).spec.wire()
         for system in spec["systems"]:
@@ -105,7 +104,7 @@ def _whole(settings: Any) -> Any:
 
 
 def numbers(before: Judged, after: Judged) -> list[Difference]:
-    """What people ask of a run first, as far as either has it; and the checks that came out differently."""
+    """Compares the headline numbers that either run has, and the checks whose results differ."""
     served = (before.verdict.served, after.verdict.served)
     happened = [{part.name: part.happened for part in each.verdict.parts} for each in (before, after)]
     pairs = zip(_numbers(before), _numbers(after), strict=True)
@@ -157,7 +156,7 @@ def render_comparison(before: Judged, after: Judged) -> str:
 
 
 def _replays(runs: Sequence[Judged], limit: int) -> str:
-    """Each of so many letters at most; nothing where one does not fit."""
+    """Embeds the replays, each within `limit` characters; empty if one does not fit."""
     found = [packed(each.changes, (), limit) if each.changes else None for each in runs]
     return "".join(
         f'<script type="text/plain" data-title="{html.escape(_called(each.verdict))}">{replay.text}</script>'
@@ -194,7 +193,7 @@ def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
 
 
 def _only_changed(before: Any, after: Any) -> tuple[Any, Any]:
-    """Of texts with many lines, as a server's own configuration, those that the other does not have."""
+    """Reduces multi-line texts, such as a server's configuration, to the lines that differ."""
     if not (isinstance(before, str) and isinstance(after, str) and "\n" in before + after):
         return before, after
     old, new = before.splitlines(), after.splitlines()

@@ -1,4 +1,4 @@
-"""What the lab's page would play of the run, packed into the report's own text, and never more than fits."""
+"""Embeds a run's replay in the report, within a size limit."""
 
 import base64
 import gzip
@@ -11,19 +11,19 @@ from faultlab.contract.observatory import Change, Mark
 from faultlab.contract.proofs import Proof
 
 FEWEST: Final = 100
-"""Changes: less is no replay."""
+"""The minimum number of changes in a useful replay."""
 
 
 class Recording(msgspec.Struct, frozen=True):
-    """What the page asks the lab for, where there is no lab."""
+    """The data that the page would otherwise fetch from the lab."""
 
     changes: tuple[Change, ...]
-    """As of a `Replay`."""
+    """The changes of a `Replay`."""
     proofs: tuple[Proof, ...] = ()
 
 
 class Packed(NamedTuple):
-    """`web/src/report.ts` unpacks it."""
+    """An encoded replay, which `web/src/report.ts` decodes."""
 
     text: str
     """A `Recording` as JSON, by gzip and base64."""
@@ -32,8 +32,8 @@ class Packed(NamedTuple):
 
 
 def packed(changes: Sequence[Change], proofs: Sequence[Proof], limit: int) -> Packed | None:
-    """`limit`: in letters. Of a run that is too long first details are left out, then its end; None where
-    hardly anything would be left."""
+    """Encodes a replay in `limit` characters, dropping details and then the end; None if too little is
+    left."""
     text = _pack(changes, proofs)
     if len(text) <= limit:
         return Packed(text)

@@ -1,4 +1,4 @@
-"""What proves a failed check, for people: guilty operations and events in tables."""
+"""Renders the evidence of a failed check as tables of operations and events."""
 
 from collections.abc import Mapping, Sequence
 from html import escape
@@ -7,7 +7,7 @@ from typing import Any
 from faultlab_operator.common.times import NS_PER_S
 
 MAX_LENGTH = 60
-"""Of what a read returned, in a table; a list may have thousands of letters."""
+"""The maximum length of a read's result in a table; a list can be very long."""
 
 
 def evidence(found: Any) -> str:
@@ -110,7 +110,7 @@ def _at(time_ns: int) -> str:
 
 
 def _shortened(text: str) -> str:
-    """The end says how far a list had come."""
+    """Shortens the text but keeps its end, which shows a list's latest values."""
     return text if len(text) <= MAX_LENGTH else f"{text[:8]} … {text[8 - MAX_LENGTH :]}"
 
 

@@ -15,7 +15,7 @@ def milliseconds(value: float | None) -> str:
 
 
 def share(served: float | None) -> str:
-    """Of `VerdictDocument.served`."""
+    """Formats `VerdictDocument.served`."""
     return "there was capacity for all" if served is None else f"{served:.0%}"
 
 

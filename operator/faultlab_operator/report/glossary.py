@@ -1,4 +1,4 @@
-"""Words of the trade, explained where they stand: of a text, those that are in it."""
+"""Explains the technical terms that occur in a report."""
 
 import re
 from collections.abc import Iterable
@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 class Word(NamedTuple):
     name: str
     pattern: str
-    """Where it stands, whatever its form."""
+    """A regular expression for all forms of the term."""
     meaning: str
 
 

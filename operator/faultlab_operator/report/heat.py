@@ -19,12 +19,13 @@ from faultlab_operator.report.svg import element
 from faultlab_operator.report.time_axis import BOTTOM, RIGHT, TOP, WIDTH, Frame, chart, room_for
 
 DEMAND_COLOUR: Final = "#4d8fcc"
-"""Of the rows below the nodes. A popular shard is not a problem in itself, so it gets no warning colour."""
+"""The colour of the rows below the nodes. A popular shard is not a problem in itself, so it gets no warning
+colour."""
 ROW_HEIGHT: Final = 17
 HEADING: Final = 19
-"""Above the rows of a group."""
+"""The height of a group's heading."""
 RADIUS: Final = 8.5
-"""Of a mark."""
+"""The radius of a mark."""
 
 
 def heat_maps(maps: Sequence[HeatMap], frame: Frame) -> str:
@@ -40,7 +41,7 @@ def heat_maps(maps: Sequence[HeatMap], frame: Frame) -> str:
 
 
 def compared(before: Sequence[HeatMap], after: Sequence[HeatMap], frames: Sequence[Frame]) -> str:
-    """Those of two runs above each other, in the same colours for the same values."""
+    """Draws the heat maps of two runs above each other, in the same colours for the same values."""
     sections = []
     for one, other in zip(before, after, strict=False):
         top = max(one.greatest, other.greatest)
@@ -53,7 +54,7 @@ def compared(before: Sequence[HeatMap], after: Sequence[HeatMap], frames: Sequen
 
 
 def legend(heat: HeatMap, top: float, frames: Sequence[Frame]) -> str:
-    """What the colours mean; the strongest is for `top`."""
+    """Renders the colour scale, whose strongest colour stands for `top`."""
     fault = '<span class="swatch band">fault</span>' if any(frame.bands for frame in frames) else ""
     swatches = "".join(f'<i class="h{level}"></i>' for level in range(LEVELS + 1))
     nodes = name = ""
@@ -157,7 +158,7 @@ def _told(marks: Sequence[HeatMark], frame: Frame) -> str:
 
 
 def _values(heat: HeatMap, places: dict[str, float], frame: Frame) -> str:
-    """For `web/src/heat.ts`."""
+    """Encodes the cell values for `web/src/heat.ts`."""
     rows = [[row.name, places[row.name], row.values] for row in heat.rows]
     said = {
         "start": heat.start_ns / NS_PER_S,

@@ -45,7 +45,8 @@ SCRIPT: Final = "report.js"
 STYLE: Final = "report.css"
 
 MAX_BYTES: Final = 1_900_000
-"""Of the whole file: it is sent by mail and kept by CI systems. The replay gets what the rest leaves."""
+"""The size limit of the file, which is sent by mail and kept by CI systems. The replay gets what the rest
+leaves."""
 
 MAX_MARKS: Final = 40
 """Leader changes drawn as lines; in a run with more the lanes show them."""
@@ -148,7 +149,7 @@ def _elected(event: RunEvent, record: RunRecord) -> str:
 
 
 def _label(fault: FaultRecord, record: RunRecord) -> str:
-    """Of the band over the charts."""
+    """Returns the label of a fault's band."""
     hearing = hearing_under(fault, record)
     return (fault.does or fault.name) if hearing.whole else topology.label(hearing)
 

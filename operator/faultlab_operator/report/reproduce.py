@@ -1,4 +1,4 @@
-"""How to have the same run again: the manifest as it ran, the command, and who took part."""
+"""Produces the manifest and the command that reproduce a run."""
 
 from typing import Any, Final
 
@@ -8,14 +8,14 @@ from faultlab.contract.run import SIMULATION, VerdictDocument
 from faultlab_operator.resources.base import API_VERSION
 
 MAX_LETTERS: Final = 200_000
-"""Of the manifest; a server's own configuration within it may be long."""
+"""The length limit of the manifest; a server's own configuration within it may be long."""
 
 OPTIONS: Final = {"embedded": "", SIMULATION: " --world simulation"}
-"""Of `faultlab run`, by the run's world; others are clusters."""
+"""The options of `faultlab run`, by the run's world; others are clusters."""
 
 
 def command(verdict: VerdictDocument) -> str:
-    """For whoever has saved the manifest under the scenario's name."""
+    """Returns the command that runs the manifest, saved under the scenario's name."""
     where = OPTIONS.get(verdict.world, " --world kubernetes")
     return f"faultlab run {verdict.scenario}.yaml -n {verdict.namespace}{where}"
 
@@ -32,7 +32,7 @@ def manifest(verdict: VerdictDocument) -> dict[str, Any]:
 
 
 def manifest_text(verdict: VerdictDocument) -> str:
-    """As YAML; of a very long one the beginning, and where the rest is."""
+    """Renders the manifest as YAML, truncating a very long one."""
     text: str = yaml.safe_dump(manifest(verdict), sort_keys=False, allow_unicode=True, width=100)
     if len(text) <= MAX_LETTERS:
         return text

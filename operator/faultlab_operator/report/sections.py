@@ -11,7 +11,7 @@ from faultlab_operator.report.evidence import evidence, table
 
 MAX_EVENTS = 2000
 MAX_MESSAGE = 160
-"""Letters of what one says. Both are of the list; the file events.ndjson has all."""
+"""The limits of the event list: rows, and characters per message. events.ndjson has everything."""
 
 SIGNS: Final = {"pass": "✓", "fail": "✗", "unknown": "?"}
 
@@ -23,7 +23,7 @@ def section(title: str, body: str, about: str = "") -> str:
 
 
 def checks(records: Sequence[CheckRecord]) -> str:
-    """Each with its meaning, and what proves a failure."""
+    """Renders each check with its meaning and the evidence of a failure."""
     items = []
     for record in records:
         measured = f"{record.operations:,} checked" if record.operations else ""
@@ -39,7 +39,7 @@ def checks(records: Sequence[CheckRecord]) -> str:
 
 
 def side_by_side(records: Sequence[PartRecord]) -> str:
-    """What was compared in the run; empty where nothing was."""
+    """Renders the parts compared in the run; empty if there are none."""
     if not records:
         return ""
     rows = [(record.name, record.expected, record.why, record.happened) for record in records]
@@ -47,7 +47,7 @@ def side_by_side(records: Sequence[PartRecord]) -> str:
 
 
 def tables(records: Sequence[TableRecord]) -> str:
-    """What the run's systems have measured themselves."""
+    """Renders the systems' own measurements."""
     return "".join(section(record.title, table(record.heads, record.rows)) for record in records)
 
 
@@ -105,7 +105,7 @@ def _after(first: str | None, moment: str | None) -> str:
 
 
 def _matrix(record: FaultRecord, members: Sequence[str]) -> str:
-    """Rows hear columns, or not."""
+    """Renders the reachability matrix, with receivers as rows and senders as columns."""
     cut = {(edge.source, edge.target) for edge in record.cut_edges}
     if not cut:
         return ""

@@ -1,4 +1,4 @@
-"""What the charts draw, as plain numbers: operations in buckets, members' roles as stretches. Pure.
+"""Computes the charts' data: operations in buckets, members' roles as stretches. Pure.
 
 Buckets are by completion: an operation belongs to the moment at which its client knew the outcome.
 """
@@ -12,21 +12,21 @@ from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.story.availability import is_unequal_cas
 
 BUCKET_MS = 250
-"""At least."""
+"""The minimum width of a bucket."""
 MAX_BUCKETS = 600
-"""More cannot be told apart: of a longer run each is longer."""
+"""Longer runs get wider buckets, since more could not be distinguished."""
 
 
 @dataclass(slots=True)
 class Bucket:
-    """What became of operations within some time."""
+    """The outcome counts of one interval."""
 
     reads: int = 0
     """Answered reads, and cas that found another value."""
     writes: int = 0
     """Writes, and cas that swapped."""
     gone: int = 0
-    """Of the writes: acknowledged, and not there in the end."""
+    """The acknowledged writes that were lost."""
     refused: int = 0
     """Certainly did not happen."""
     unknown: int = 0
@@ -47,7 +47,7 @@ class Buckets:
 
     @property
     def per_second(self) -> float:
-        """What a count in a bucket is to be multiplied with."""
+        """The factor that converts a bucket's count into a rate."""
         return 1000 / self.width_ms
 
     def middle_s(self, index: int) -> float:
@@ -103,7 +103,7 @@ _ROLES = {
     "RoleChanged": "follower",
     "LeaderElected": "leader",
 }
-"""What a member is by its events, where they do not name its role: a follower until it says otherwise."""
+"""The role implied by an event that does not name one."""
 
 
 def role_lanes(

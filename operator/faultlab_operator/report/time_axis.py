@@ -1,4 +1,4 @@
-"""What all charts over time share: the time axis, the fault's band, the lines of leader changes."""
+"""The parts common to all time charts: the time axis, the fault's band, the lines of leader changes."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -11,7 +11,7 @@ LABEL_ROWS = 5
 LETTER = 7.0
 """About the width of a letter in pixels."""
 MIN_LABEL, MAX_LABEL = 8, 48
-"""Letters of what stands over a band."""
+"""The length limits of a band's label."""
 WIDEST_LEFT = WIDTH // 4
 """Longer names of members are cut."""
 
@@ -53,7 +53,7 @@ class Frame:
 
 
 def room_for(names: Sequence[str]) -> int:
-    """What `Frame.left` has to be for them."""
+    """Returns the left margin that these names need."""
     return min(WIDEST_LEFT, max([LEFT, *(round(16 + LETTER * len(name)) for name in names)]))
 
 
@@ -115,7 +115,7 @@ def _bands(frame: Frame, below: float, *, named: bool) -> list[str]:
 
 
 def _fitting(label: str, room: float) -> str:
-    """As much of it as there is room for; nothing where that says nothing."""
+    """Truncates a label to fit; empty if too little would remain."""
     letters = min(MAX_LABEL, int(room / LETTER))
     if len(label) <= letters:
         return label

@@ -1,8 +1,8 @@
-"""What can go wrong around a run's record. One tree, so that callers may catch the whole of it."""
+"""The errors about a run's record and spec. One tree, so that callers may catch the whole of it."""
 
 
 class ScenarioError(Exception):
-    """Anything in this package that a caller may want to tell a person."""
+    """The base class for errors that can be shown to a user."""
 
 
 class RecordError(ScenarioError):

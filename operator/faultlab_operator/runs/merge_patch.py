@@ -1,4 +1,4 @@
-"""JSON merge patches (RFC 7396), applied. By itself, as records of runs are read where no client is."""
+"""Applies JSON merge patches (RFC 7396), so that reading a run needs no Kubernetes client."""
 
 from collections.abc import Mapping
 from typing import Any

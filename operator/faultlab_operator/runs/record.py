@@ -26,7 +26,7 @@ LOCUST_FILES = {
     "locust-requests.csv": "stats/requests/csv",
     "locust-failures.csv": "stats/failures/csv",
 }
-"""What Locust itself says of the load, and where its page has it."""
+"""Locust's own report files, and their paths on its page."""
 ARTIFACTS = (VERDICT_FILE, REPORT_FILE, EVENTS_FILE, HISTORY_FILE, RUN_FILE, *LOCUST_FILES)
 """The files that a run's outside may fetch, in the order in which a person wants them."""
 
@@ -46,7 +46,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel"):
     members: dict[str, tuple[str, ...]] = {}
     """The members of each system, by its name; systems of one name and different kinds are KIND/NAME here."""
     passing: dict[str, tuple[str, ...]] = {}
-    """By system: who was a member for a part of the run only, as far as it was heard."""
+    """The members observed for only part of the run, by system."""
     kinds: dict[str, str] = {}
     """The kind of each system, by the same; empty in records of the first release: see `kinds_of_systems`."""
     existing: tuple[str, ...] = ()
@@ -106,7 +106,7 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel"):
         return next(filter(None, map(system.weak_reads, self._specs_under_load())), "")
 
     def _specs_under_load(self) -> Iterator[dict[str, Any]]:
-        """That of the system under load, and what each of the scenario's changes made of it."""
+        """Yields the spec of the system under load, initially and after each change."""
         spec = self.settings_of(self.under_load)
         yield spec
         load = self.spec["load"]["system"] if self.has_load else None

@@ -23,7 +23,7 @@ log = logging.getLogger(__name__)
 
 MAX_EVENTS = 200_000
 MAX_BYTES = 64 * 1024**2
-"""Of one run; further ones are counted in `dropped`, which makes the run Inconclusive."""
+"""The limits per run; further events are counted in `dropped`, which makes the run Inconclusive."""
 
 _Identity = tuple[object, ...]
 
@@ -102,7 +102,7 @@ class Recorder:
         *,
         subject: str,
     ) -> RunEvent | None:
-        """Writes what has no time of its own, unless this was said of the subject before."""
+        """Records an event without a timestamp of its own, at most once per type and subject."""
         if (source, type_, subject) in self._told:
             return None
         self._told.add((source, type_, subject))
@@ -140,7 +140,7 @@ class Recorder:
             self._file = self._path.open("ab", buffering=0)
 
     def _give_up(self, error: OSError) -> None:
-        """Members go on speaking when the disk is full: from here on nobody listens."""
+        """Stops recording after a write error, such as a full disk."""
         self.trouble = str(StorageError.after(error, "the run's events could not be written"))
         log.warning("%s: %s", self._path, self.trouble)
         self.close()

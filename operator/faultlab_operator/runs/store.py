@@ -2,7 +2,7 @@
 
 It holds what it holds on disk and remembers nothing, so runs outlive the operator, their Scenarios and
 their namespaces. Every method blocks on the disk: call them beside the operator's loop where it matters.
-What may stay is decided in `keeping`.
+What may stay is decided in `retention`.
 """
 
 import logging
@@ -29,7 +29,7 @@ _decode_verdict = msgspec.json.Decoder(VerdictDocument).decode
 
 @dataclass(frozen=True, slots=True)
 class StoredRun:
-    """One run's directory as it was when it was looked at."""
+    """A snapshot of one run's directory."""
 
     path: Path
     summary: RunSummary
@@ -75,7 +75,7 @@ class RunStore:
         _write_summary(run.path, summary)
 
     def remove(self, run: StoredRun) -> None:
-        """Deletes the run's files; what resists is logged, and is there at the next look again."""
+        """Deletes the run's files; failures are logged, and the next scan finds the rest again."""
         shutil.rmtree(run.path, onerror=lambda _call, path, why: log.warning("removing %s: %s", path, why[1]))
         for parent in (run.path.parent, run.path.parent.parent):
             try:
@@ -104,7 +104,7 @@ def verdict_of(run: StoredRun) -> VerdictDocument | None:
 
 
 def _look(path: Path) -> StoredRun | None:
-    """None where there is no such directory (any more)."""
+    """Reads a run's directory; None if it does not exist."""
     sizes: dict[str, int] = {}
     try:
         for file in path.iterdir():
@@ -119,7 +119,7 @@ def _look(path: Path) -> StoredRun | None:
 
 
 def _read_summary(path: Path, changed: float) -> RunSummary:
-    """Of a directory without one, what its path and its age say."""
+    """Reads the summary, or derives one from the directory's path and modification time."""
     try:
         return _decode((path / SUMMARY_FILE).read_bytes())
     except (OSError, msgspec.DecodeError):

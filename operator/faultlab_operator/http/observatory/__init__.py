@@ -1,5 +1,5 @@
-"""The lab as browsers see it: what is, what changes, what was, and what can be done from the page.
+"""Serves the lab's state, changes, past runs and actions to browsers.
 
-`faultlab.contract.observatory` has the documents. `drawing` makes them, `looking` from what the operator sees
-now, `replay` from a run's kept files. `proofs` says why a run failed, `keys` asks a member as its clients do.
+`faultlab.contract.observatory` defines the documents. `lab_snapshot` builds them from the current state,
+`replays` serves those of past runs, and `keys` reads or writes a key as a client would.
 """

@@ -1,4 +1,4 @@
-"""What people do from the lab's page: each makes the resource that kubectl would, and shows it.
+"""The actions of the lab's page: each creates the resource that kubectl would, and shows it.
 
 Only with the token: a header that no other site's page can make a browser send, whose value none of them
 knows. `http.guard` refuses their requests by Origin besides.
@@ -38,7 +38,7 @@ from faultlab_operator.systems import SYSTEMS
 MOST_SECONDS: Final = 3600
 WAITS_S: Final = 5.0
 LONGEST_ORDER: Final = 16 * 1024
-"""Bytes."""
+"""The maximum size of a request in bytes."""
 RUN: Final = Deed("run", "Run a scenario", "scenario")
 HEAL: Final = Deed("heal", "Heal faults", "lab")
 READ: Final = Deed("read", "Read", "key")
@@ -48,7 +48,8 @@ Manifest = dict[str, Any]
 
 
 class DeedsDoor:
-    """The handlers. `key`: the agents', from which the token is made; empty until it is known."""
+    """Lists and performs actions. `key`: the agents', from which the token is made; empty until it is
+    known."""
 
     def __init__(self, services: Services, key: Callable[[], str]) -> None:
         self._services = services
@@ -247,7 +248,7 @@ class DeedsDoor:
         return sorted(file.stem for file in folder.glob("*.yaml")) if folder is not None else []
 
     def _namespace(self, wanted: str | None) -> str:
-        """Of the served namespaces that allow faults: the wanted one, or else the first."""
+        """Picks a served namespace that allows faults: the requested one, or else the first."""
         served = self._services.settings.watch_namespaces
         allowed = [
             name

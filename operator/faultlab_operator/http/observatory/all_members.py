@@ -1,4 +1,4 @@
-"""All members of a system, also those that tell the operator nothing, as the servers of a lock."""
+"""Lists all members of a system, including those that report no status, such as a lock's servers."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -10,7 +10,8 @@ from faultlab_operator.systems import SYSTEMS
 
 
 def views(services: Services, key: Key, manifest: Mapping[str, Any]) -> Mapping[str, MemberView]:
-    """By name, in the order in which a person reads of them. Who tells nothing is there if its pod is."""
+    """Returns the members by name, in display order. One without a status is reachable if its pod is
+    ready."""
     known = services.members.statuses(key)
     names = SYSTEMS[key.kind].members(manifest)
     if known.keys() >= set(names):

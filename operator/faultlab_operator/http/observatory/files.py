@@ -17,14 +17,14 @@ from faultlab_operator.http.guard import CLOSED
 FOLDER: Final = Path(__file__).parent / "page"
 POLICY: Final = f"{CLOSED}; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'"
 FOR_EVER: Final = "public, max-age=31536000, immutable"
-"""Of files whose names have a hash of what is in them."""
+"""The caching policy for files with a content hash in their name."""
 _NAME: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,100}")
 
 Page = Callable[[web.Request], Awaitable[web.Response]]
 
 
 class PageFiles:
-    """The handlers; `runs` is the page that lists them."""
+    """Serves the page's files; `runs` is the handler of the run list."""
 
     def __init__(self, runs: Page, folder: Path = FOLDER) -> None:
         self._runs = runs

@@ -1,4 +1,4 @@
-"""What changed in the last hour, encoded once for all who watch, and the lab's state at any moment of it.
+"""Keeps the last hour's changes, encoded once for all viewers, and the lab's state at any time in it.
 
 Whatever has a type and an id is state: the last of each counts. What is older than the hour, or beyond the
 bytes that may be kept, stays only as the state that it has led to. So a reader can begin anywhere in the
@@ -15,9 +15,9 @@ from faultlab.contract.observatory import Change, Gone, Mark, Tick
 
 KEPT_MS: Final = 3600 * 1000
 MOST_BYTES: Final = 64 * 1024**2
-"""Of all changes together."""
+"""The size limit of all retained changes."""
 AT_ONCE_BYTES: Final = 256 * 1024
-"""What a reader is given at a time; whatever a connection does not take waits in memory."""
+"""The size of one read; whatever a connection does not take waits in memory."""
 _FIELDS: Final = {
     "system": "systems",
     "load": "loads",
@@ -35,7 +35,7 @@ _Key = tuple[str, str]
 class _Entry(NamedTuple):
     added_ms: int
     key: _Key | None
-    """None of what is no state."""
+    """None for a change that is not state."""
     is_gone: bool
     data: bytes
     frame: bytes
@@ -55,14 +55,14 @@ class Journal:
         self._entries: deque[_Entry] = deque()
         self._bytes = 0
         self._before: dict[_Key, bytes] = {}
-        """The state to which all led that is not kept any more."""
+        """The state produced by the evicted entries."""
         self._state: dict[_Key, bytes] = {}
         self.end = 1
         """The number of the next entry; the first is 1, since a `Lab` has the id of the entry before it."""
         self.closed = False
         self._news = asyncio.Event()
         self._shared: tuple[int, tuple[bytes, int]] | None = None
-        """What was read last: those who are up to date all read the same."""
+        """Caches the last read, which all up-to-date readers share."""
 
     def add(self, change: Change, now_ms: int) -> None:
         data = msgspec.json.encode(change)

@@ -1,4 +1,4 @@
-"""Reading and writing one key: what one member answers when it is asked as its clients ask it."""
+"""Reads or writes one key at one member, as a client would."""
 
 import asyncio
 import base64
@@ -18,7 +18,7 @@ from faultlab.contract.observatory import Answer
 PATIENCE_S: Final = 5.0
 """A member that is cut off mostly says so itself, earlier than this."""
 LONGEST_ANSWER: Final = 64 * 1024
-"""Bytes; of a longer one the beginning is no answer."""
+"""The size limit in bytes; a longer reply is rejected."""
 
 
 class Unanswered(Exception):
@@ -26,7 +26,7 @@ class Unanswered(Exception):
 
 
 class Where(NamedTuple):
-    """One member."""
+    """The identity and address of one member."""
 
     namespace: str
     system: str
@@ -36,28 +36,28 @@ class Where(NamedTuple):
 
 
 class Request(NamedTuple):
-    """`value` is None of a read."""
+    """A write, or a read if `value` is None."""
 
     key: str
     value: str | None = None
 
     @property
     def words(self) -> tuple[str, ...]:
-        """As Redis has them."""
+        """The request as a Redis command."""
         return ("GET", self.key) if self.value is None else ("SET", self.key, self.value)
 
 
 class Way(NamedTuple):
-    """How members that speak alike are asked."""
+    """Sends requests in one protocol."""
 
     ask: Callable[[aiohttp.ClientSession, Where, Request], Awaitable[Answer]]
     """Raises OSError, Unanswered, aiohttp.ClientError."""
     command: Callable[[Where, Request], tuple[str, ...]]
-    """What somebody at a terminal would type instead."""
+    """Builds the equivalent shell command."""
 
 
 async def answer_of(http: aiohttp.ClientSession, speaks: str, at: Where, request: Request) -> Answer:
-    """What the member says, or why nothing came, which is an answer to whoever watches a failover."""
+    """Returns the member's reply, or the reason why there was none."""
     began = time.monotonic()
     sent = "nothing was written" if request.value is None else "it may have been written all the same"
     try:
@@ -181,4 +181,4 @@ WAYS: Final[Mapping[str, Way]] = {
     "redis": Way(_ask_redis, _redis_cli),
     "etcd": Way(_ask_etcd, _etcdctl),
 }
-"""By what a system speaks, see `System.speaks`. Others keep no keys."""
+"""The clients, keyed by `System.speaks`. Others keep no keys."""

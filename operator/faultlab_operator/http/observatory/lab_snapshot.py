@@ -1,4 +1,4 @@
-"""The lab as the operator sees it at this moment, as documents; nothing is asked of anybody for it."""
+"""Builds documents of the lab's current state from the operator's caches, without any request."""
 
 import logging
 from collections.abc import Callable, Hashable, Iterator, Mapping
@@ -57,7 +57,7 @@ Made = TypeVar("Made")
 
 
 class Looker:
-    """Remembers what it made of objects that have not changed."""
+    """Builds snapshots of the lab, caching the documents of unchanged objects."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -66,14 +66,14 @@ class Looker:
         self._broken: set[Key] = set()
 
     def look(self) -> list[State]:
-        """Everything there is. `atMs` is 0: whoever compares with the last look knows what is new."""
+        """Returns the state of every object. `atMs` is 0, so that snapshots can be compared."""
         self._used.clear()
         found = [*self._systems(), *self._loads(), *self._faults(), *self._runs()]
         self._made = {what: made for what, made in self._made.items() if what in self._used}
         return found
 
     def load_statuses(self) -> dict[str, LoadStatus]:
-        """By the load's id, what each said last."""
+        """Returns each load's latest status, by id."""
         cache, hub = self._services.cache, self._services.loads
         found: dict[str, LoadStatus] = {}
         for obj in cache.list("LoadTest"):
@@ -93,7 +93,7 @@ class Looker:
                 yield key_of(obj)
 
     def _systems(self) -> Iterator[State]:
-        """Those that can be shown: a mistake in the words of one is no reason to show none."""
+        """Yields the systems' documents, skipping a system whose documents cannot be built."""
         there = list(self.systems())
         self._broken.intersection_update(there)
         for key in there:

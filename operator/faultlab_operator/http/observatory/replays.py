@@ -1,4 +1,5 @@
-"""Past runs for browsers: each replay is told by a child process, since the operator's loop must not wait."""
+"""Past runs for browsers: each replay is built by a child process, since the operator's loop must not
+wait."""
 
 import asyncio
 import sys
@@ -19,17 +20,17 @@ from faultlab_operator.runs.store import RunStore, StoredRun
 AT_ONCE: Final = 2
 PATIENCE_S: Final = 60.0
 KEPT_BYTES: Final = 32 * 1024**2
-"""Of replays that were told, for whoever asks again."""
+"""The size limit of the replay cache."""
 
 
 class Replays:
-    """The handlers."""
+    """Serves the replays, proofs and differences of past runs."""
 
     def __init__(self, store: RunStore) -> None:
         self._store = store
         self._turn = asyncio.Semaphore(AT_ONCE)
         self._told: OrderedDict[tuple[Path, int], bytes] = OrderedDict()
-        """By directory and how much there is in it."""
+        """The replays, keyed by directory and its size."""
 
     def routes(self) -> list[web.RouteDef]:
         return [
@@ -56,7 +57,7 @@ class Replays:
         return web.Response(body=msgspec.json.encode(found), content_type="application/json")
 
     async def _find(self, uid: str) -> StoredRun:
-        """One that is over. Raises HTTPException where there is none."""
+        """Finds a finished run. Raises HTTPException where there is none."""
         run = await asyncio.to_thread(self._store.by_uid, uid) if is_name(uid) else None
         if run is None:
             raise web.HTTPNotFound(
@@ -67,7 +68,7 @@ class Replays:
         return run
 
     async def _tell(self, run: StoredRun) -> bytes:
-        """Raises HTTPException with what went wrong."""
+        """Returns the cached replay or builds it; raises HTTPException on failure."""
         what = run.path, run.size
         async with self._turn:
             known = self._told.get(what)

@@ -38,5 +38,5 @@ class Observatory:
         await asyncio.gather(task, return_exceptions=True)
 
     async def end(self, _app: web.Application) -> None:
-        """Streams would go on for ever."""
+        """Closes the journal, which ends the open streams."""
         self._journal.close()

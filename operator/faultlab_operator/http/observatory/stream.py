@@ -16,7 +16,7 @@ from faultlab_operator.http.observatory.watcher import Watching
 
 MOST_VIEWERS: Final = 200
 SILENCE_S: Final = 10.0
-"""Then a comment says that the stream is still there."""
+"""The idle time before a keep-alive comment."""
 STUCK_S: Final = 20.0
 """A connection that takes nothing for so long is closed."""
 BEHIND_MS: Final = 10_000
@@ -25,7 +25,7 @@ RETRY: Final = b"retry: 1000\n\n"
 
 
 class Stream:
-    """The handlers."""
+    """Serves the lab's state and its event stream."""
 
     def __init__(self, journal: Journal, watching: Watching) -> None:
         self._journal = journal

@@ -1,4 +1,4 @@
-"""Keeps the journal: looks at the lab at every tick, and at once when a member or an object has changed."""
+"""Updates the journal at every tick, and immediately when a member or an object changes."""
 
 import asyncio
 import contextlib
@@ -26,16 +26,16 @@ from faultlab_operator.systems import SYSTEMS
 log = logging.getLogger(__name__)
 
 TOGETHER_S: Final = 0.02
-"""After the first piece of news others are waited for: an election is many."""
+"""The delay for batching changes, since an election causes many."""
 PATIENCE_MS: Final = 1500
-"""For so long a tick waits for loads to say what they did in it; then it goes without."""
+"""How long a tick waits for the loads' counts."""
 _AT_WORK: Final = ("running", "finishing")
 _NO_LOG: Final = LogEnds()
 _WATCHED: Final = frozenset((*SYSTEMS, *FAULTS, "LoadTest", "Scenario"))
 
 
 class Watching:
-    """One for the process; `run` until cancelled."""
+    """Feeds the journal until `run` is cancelled. There is one per process."""
 
     def __init__(self, services: Services, journal: Journal) -> None:
         self._services = services
@@ -48,7 +48,7 @@ class Watching:
         self._looked_at_logs_ms = 0
         self._listening: dict[Key, Callable[[], None]] = {}
         self.alarms: Counter[str] = Counter()
-        """By the system's id, how often its members told of a promise that was broken."""
+        """The number of invariant violations that members reported, by system id."""
         self._viewers = 0
         self._hurry = contextlib.ExitStack()
         self._hurried: frozenset[Key] = frozenset()
@@ -82,7 +82,7 @@ class Watching:
             self._viewers -= 1
 
     def look(self) -> None:
-        """Writes down what is new."""
+        """Takes a snapshot and journals what changed."""
         now_ms = self._now_ms()
         found = {(type(each), each.id): each for each in self._looker.look()}
         for what, state in found.items():
@@ -97,7 +97,7 @@ class Watching:
         self._hurry_on(systems if self._viewers else frozenset())
 
     def _try_to_look(self) -> None:
-        """A mistake in one look, or in one system's words, must not end the watching."""
+        """Refreshes and logs any error, so that one failure does not stop the watcher."""
         try:
             self.look()
             self._failed = False
@@ -161,7 +161,7 @@ class Watching:
                 self._journal.add(Tick(over_ms, logs=logs), now_ms)
 
     def _moved(self) -> dict[str, dict[str, LogEnds]]:
-        """Of each system, the members whose logs are not as they were at the last tick."""
+        """Returns, by system, the members whose logs changed since the last tick."""
         moved: dict[str, dict[str, LogEnds]] = {}
         now: dict[tuple[str, str], LogEnds] = {}
         for key in self._looker.systems():
@@ -175,7 +175,7 @@ class Watching:
         return moved
 
     def _hurry_on(self, systems: frozenset[Key]) -> None:
-        """Has these systems and their loads asked often, and no others."""
+        """Polls exactly these systems and their loads more often."""
         loads = [Key(*id_.split("/")) for id_ in self._paces] if systems else []
         wanted = systems | {key for key in loads if key.kind == "LoadTest"}
         if wanted == self._hurried:
@@ -196,7 +196,7 @@ class Watching:
 
 
 def log_ends(status: MemberStatus | None) -> LogEnds:
-    """As far as the system's own document has them, under the names that the field has for them."""
+    """Extracts the log indexes that the member's status has."""
     return LogEnds(
         last=getattr(status, "last_index", None),
         committed=getattr(status, "commit_index", None),

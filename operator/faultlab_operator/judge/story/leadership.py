@@ -23,11 +23,11 @@ class Leadership:
     until_ns: int
     """When the next fault begins or the run ends."""
     ending: str
-    """What closes the window, as in `the fault ended`."""
+    """The event that closes the window, as in `the fault ended`."""
     reigns: Sequence[Reign]
     events: Sequence[RunEvent]
     title: str
-    """See `System.leader_title`."""
+    """The system's word for its leader."""
     lacks_pre_vote: bool
 
     @cached_property

@@ -1,4 +1,4 @@
-"""What clients lost, in sentences: acknowledged writes that are gone, and reads that were late. Pure."""
+"""Describes lost writes and stale reads in sentences. Pure."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -10,7 +10,8 @@ from faultlab_operator.judge.lost_writes import StaleRead
 
 
 def how_they_were_lost(gone: Sequence[Operation], reigns: Sequence[Reign]) -> Iterator[str]:
-    """Nothing where no write is known to be gone. `reigns` are those of the system under load."""
+    """Explains who acknowledged the lost writes, if there are any. `reigns` are those of the system under
+    load."""
     answered = Counter(write.last_member for write in gone if write.last_member is not None)
     if not answered:
         return
@@ -38,7 +39,7 @@ def how_they_were_lost(gone: Sequence[Operation], reigns: Sequence[Reign]) -> It
 
 
 def who_read_late(stale: Sequence[StaleRead]) -> Iterator[str]:
-    """Nothing where no read was."""
+    """Describes the stale reads, if there are any."""
     if not stale:
         return
     answered = Counter(found.read.last_member for found in stale if found.read.last_member is not None)
@@ -48,7 +49,7 @@ def who_read_late(stale: Sequence[StaleRead]) -> Iterator[str]:
 
 
 def latest(stale: Sequence[StaleRead]) -> int:
-    """For how many nanoseconds something newer had been acknowledged when the latest of them began."""
+    """Returns the greatest staleness among the reads, in nanoseconds."""
     return max(found.read.start - (found.newer.end or found.read.start) for found in stale)
 
 

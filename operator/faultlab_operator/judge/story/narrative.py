@@ -1,4 +1,4 @@
-"""What happened in a run, in sentences for somebody who knows nothing of the system. Pure.
+"""Narrates a run for readers who do not know the system. Pure.
 
 Every sentence is computed from the run's own events and operations, never from what a protocol should have
 done. `tests/e2e/recount` computes each number a second time: a new sentence with a number needs a rule there.

@@ -1,4 +1,4 @@
-"""A run in three sentences, for whoever has ten seconds. Pure."""
+"""Summarizes a run in three sentences. Pure."""
 
 from typing import Final
 
@@ -35,8 +35,7 @@ PLAINLY: Final = {
     "contentsAgree": ("", "the stored data differs from what clients were told"),
     "singleOwner": ("", "a key belonged to two groups of nodes at once"),
 }
-"""Checks for whoever knows none of them: as they are told where they hold, and where they do not. What holds
-in any good run is not told."""
+"""Plain wording for each check, when it passes and when it fails. Passing invariants are not mentioned."""
 
 
 def outcome(verdict: VerdictDocument) -> str:
