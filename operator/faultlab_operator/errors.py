@@ -62,7 +62,7 @@ class MemberRefused(OperatorError):
         self.status = status
         """HTTP status."""
         self.leader = leader
-        """Whom to tell instead, if the member knows."""
+        """The leader to ask instead, if the member knows it."""
 
 
 class BadSetting(OperatorError):

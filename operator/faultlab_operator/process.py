@@ -196,7 +196,7 @@ class Operator:
         self._take_signals()
 
     def _take_signals(self) -> None:
-        """From the start: as PID 1 of a container a process without handlers does not end at all."""
+        """Installs signal handlers early: without them, PID 1 of a container ignores the signals."""
         for signal_number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(signal_number, self._stop.set)
 

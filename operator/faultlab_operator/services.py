@@ -1,4 +1,4 @@
-"""What every reconciler is given."""
+"""The shared services that every reconciler receives."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -29,7 +29,7 @@ class Services:
     members: "MembersHub"
     loads: "LoadsHub"
     http: aiohttp.ClientSession
-    """For pods: members, loads, agents. No credentials of the API server go with it."""
+    """The session for requests to members, loads and agents. No credentials of the API server go with it."""
     wake: Callable[[Key, float], None]
     """`wake(key, after_s)`: have an object looked at."""
 

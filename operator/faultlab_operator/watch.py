@@ -84,7 +84,7 @@ async def fill(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: st
 
 
 def keys_to_wake(key: Key, obj: Object, cache: Cache) -> set[Key]:
-    """Whose reconcile may come out differently because `obj` changed or went.
+    """Returns the keys to reconcile because `obj` changed or was deleted.
 
     Itself; its controller, if that is of our kinds; the system whose label it carries, or that means it
     without; and whoever refers to it as its system.

@@ -1,4 +1,4 @@
-"""What a system consists of: its resource's children are applied, and its members' pods followed."""
+"""Applies the children of a system's resource and follows its members' pods."""
 
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Final, NamedTuple
@@ -15,12 +15,12 @@ that are not watched."""
 
 
 class _Applied(NamedTuple):
-    """What was applied last."""
+    """A record of the children that were last applied."""
 
     wanted: str
     """A digest of the children."""
     generations: Mapping[str, int | None]
-    """Of the StatefulSets after it; another one means that somebody changed a spec."""
+    """The StatefulSets' generations after the apply; a different one means that somebody changed a spec."""
     at: float
 
 

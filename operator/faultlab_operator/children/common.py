@@ -1,4 +1,4 @@
-"""What all children have in common: owners, labels, security, probes."""
+"""Parts shared by all children: owners, labels, security settings and probes."""
 
 import hashlib
 from typing import Any, Final
@@ -41,7 +41,7 @@ def child_labels(
 
 
 def selector_labels(app: str, component: str, instance: str) -> dict[str, str]:
-    """Those of the labels that select pods; they can never change."""
+    """Returns the labels that select pods; they are immutable."""
     return {
         "app.kubernetes.io/name": app,
         "app.kubernetes.io/instance": instance,
@@ -109,4 +109,4 @@ CONTAINER_SECURITY: Final[Object] = {
     "capabilities": {"drop": ["ALL"]},
     "seccompProfile": {"type": "RuntimeDefault"},
 }
-"""As the Pod Security level `restricted` wants it."""
+"""The security context that the Pod Security level `restricted` requires."""

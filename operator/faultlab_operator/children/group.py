@@ -28,10 +28,10 @@ _STOPS_WITHIN_S: Final = 3
 
 
 class Plan(NamedTuple):
-    """What a system of this sort asks for."""
+    """The desired layout of a system that consists of one group of members."""
 
     program: str
-    """As `faultlab-node` has it."""
+    """The program's name in `faultlab-node`."""
     roles: Mapping[str, int]
     """How many members each role has."""
     needs: str
@@ -62,7 +62,7 @@ def group_selector(group: Group, plan: Plan) -> dict[str, str]:
 
 
 def group_labels(group: Group, plan: Plan, component: str = "group") -> dict[str, str]:
-    """Those of a child; of a member the component is its role."""
+    """Returns a child's labels; a member's component is its role."""
     name = group.metadata.name
     return child_labels(plan.program, component, name, group.kind_name, name)
 

@@ -41,11 +41,11 @@ class GroupReconciler:
         self._children = ChildrenKeeper(services)
 
     async def run(self) -> None:
-        """See `SystemReconciler`: there is nothing to do in the background."""
+        """Does nothing: this reconciler has no background work."""
         await asyncio.Event().wait()
 
     async def reconcile(self, key: Key) -> float | None:
-        """See `Reconciler`."""
+        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         obj = self._services.cache.get(*key)
         if obj is None or is_going(obj):
             self._children.forget(key)

@@ -1,4 +1,4 @@
-"""What the lab's own members are made of, whatever they run: pod, volume, Service and key."""
+"""Builds the objects that all of the lab's own members need: pod, volume, Service and key."""
 
 from collections.abc import Sequence
 from typing import Any, Final
@@ -17,7 +17,7 @@ from faultlab_operator.resources.containers import Resources
 
 _PEERS_FOLDER: Final = "/etc/faultlab/peers"
 PEER_KEY_FILE: Final = f"{_PEERS_FOLDER}/key"
-"""For the members' configuration."""
+"""The key's path, for the members' configuration."""
 
 _SILENCE_ALLOWED_S: Final = 3900
 """Longer than the longest fault (1 h): a kubelet cannot tell a paused member from a hung one."""
@@ -26,7 +26,7 @@ _PORTS: Final = {"client": CLIENT_PORT, "peer": PEER_PORT, "admin": ADMIN_PORT}
 
 
 def member_files(name: str) -> list[tuple[str, str, Object]]:
-    """What every member reads and never writes: volume, path, source. `name` is the system's."""
+    """Returns a member's read-only mounts as (volume, path, source). `name` is the system's."""
     return [
         ("config", "/config", {"configMap": {"name": f"{name}-config"}}),
         ("peers", _PEERS_FOLDER, {"secret": {"secretName": _peer_secret_name(name)}}),

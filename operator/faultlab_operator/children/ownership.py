@@ -1,4 +1,4 @@
-"""Whose child an object is, and what an earlier owner of the same name has left."""
+"""Finds an object's owner, and the leftovers of an earlier owner with the same name."""
 
 from collections.abc import Mapping
 from typing import Any

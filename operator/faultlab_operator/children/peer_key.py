@@ -66,7 +66,7 @@ class PeerKeys:
         self._known[key] = _Known(owner.uid, found, now)
 
     def proof(self, key: Key) -> str:
-        """What the operator's POSTs to the members carry in KEY_HEADER; after `establish`."""
+        """Returns the KEY_HEADER value for POSTs to the members; call `establish` first."""
         return hmac.new(self._known[key].value, f"admin {key.name}".encode(), "sha256").hexdigest()
 
     def expire(self, key: Key) -> None:

@@ -1,10 +1,10 @@
-"""What pydantic says of a resource, in words for people."""
+"""Turns pydantic's validation errors into readable messages."""
 
 from pydantic import ValidationError
 
 
 def model_problem(error: ValidationError) -> str:
-    """What pydantic found wrong in an object that its CRD let through (made under an older CRD)."""
+    """Describes the validation error of an object that an older CRD accepted."""
     first = error.errors(include_url=False)[0]
     where = ".".join(str(part) for part in first["loc"])
     more = f" (and {error.error_count() - 1} more)" if error.error_count() > 1 else ""

@@ -1,4 +1,4 @@
-"""Who can still talk to whom under a cut: groups, and who could lead. Pure.
+"""Computes which members can communicate during a partition, and which could lead. Pure.
 
 A member can lead only if a majority of those who vote hears it and is heard by it, itself among them; so a
 cut whose edges are known tells who could be elected before anybody was.
@@ -33,7 +33,7 @@ class Reachability:
         return not self._deaf
 
     def unheard_by(self, member: str) -> tuple[str, ...]:
-        """Whom the member does not hear."""
+        """Returns the members whose messages do not reach this one."""
         return tuple(other for other in self.members if (member, other) in self._deaf)
 
     def reached_by(self, member: str) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ _MICROSECOND = timedelta(microseconds=1)
 
 
 def format_time(moment: datetime) -> str:
-    """As on the wire: `2026-01-31T12:00:00.000001Z`. The microseconds are always written."""
+    """Formats a time for the wire: `2026-01-31T12:00:00.000001Z`. The microseconds are always written."""
     return moment.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 

@@ -54,7 +54,7 @@ def age_s(environ: Mapping[str, str], name: str, default: str, least: str) -> fl
 
 
 def base_url(environ: Mapping[str, str], name: str) -> str:
-    """Where browsers reach something, without a trailing slash; empty if nowhere. Raises BadSetting."""
+    """Reads a URL for browsers, without a trailing slash; empty if it is not set. Raises BadSetting."""
     text = (environ.get(name) or "").rstrip("/")
     if not text:
         return ""

@@ -1,4 +1,4 @@
-"""What a reconciler is asked to look at: one object by kind, namespace and name."""
+"""The key that identifies an object to a reconciler: kind, namespace and name."""
 
 from collections.abc import Mapping
 from typing import Any, NamedTuple

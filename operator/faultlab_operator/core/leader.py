@@ -1,4 +1,4 @@
-"""Who leads, decided from a Lease's record: no I/O, and no clock but the caller's.
+"""Leader election from a Lease's record, without I/O and on the caller's clock.
 
 The rule is client-go's: whoever does not hold the lock waits for a whole lease duration from the moment
 at which it *saw* the record change, on its own monotonic clock; the times in the record are for people.
@@ -13,9 +13,9 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 DURATION_S: Final = 5
-"""Without a renewal for this long, another one may take the lock."""
+"""Another process may take the lock after this long without a renewal."""
 MARGIN_S: Final = 1.0
-"""So much sooner the holder itself stops: what it has sent by then needs time to arrive."""
+"""The holder stops this much earlier, so that its requests in flight have time to arrive."""
 LONGEST_S: Final = 60
 """A record's own duration is honoured up to this."""
 RENEW_S: Final = 1.0
@@ -26,7 +26,7 @@ POLL_S: Final = 0.5
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """What a Lease's spec says; `version` is its resourceVersion."""
+    """The contents of a Lease's spec; `version` is its resourceVersion."""
 
     holder: str
     """Empty once it was released."""
@@ -62,7 +62,7 @@ class Election:
         return self._seen is not None and self._seen.holder != self.identity
 
     def see(self, record: Record | None, now: float) -> None:
-        """What was read from the API server just now; None if there is no Lease."""
+        """Takes in the record just read from the API server; None if there is no Lease."""
         if record != self._seen:
             self._seen, self._seen_at = record, now
         if self.lost():

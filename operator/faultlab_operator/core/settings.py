@@ -1,4 +1,4 @@
-"""What the operator is told by its environment."""
+"""The operator's settings, read from environment variables."""
 
 import os
 import socket
@@ -20,19 +20,19 @@ class Settings:
     """One operator process' settings."""
 
     namespace: str = "faultlab-system"
-    """Where the operator and the agents run."""
+    """The namespace of the operator and the agents."""
     identity: str = field(default_factory=lambda: _identity({}))
-    """Who this process is in the leader lock: a pod's container that is started again is the same one,
-    and need not wait for itself."""
+    """This process's identity in the leader lock. A restarted container keeps it, so it does not wait for its
+    own lock."""
     watch_namespaces: tuple[str, ...] = ()
-    """Where custom resources are served; empty means everywhere."""
+    """The namespaces whose custom resources are served; empty means all."""
     image: str = DEFAULT_IMAGE
-    """Of member and load pods."""
+    """The image of member and load pods."""
     world: str = "kubernetes"
     """Label for verdicts, set by whoever installed the operator; nothing is decided by it."""
     data_dir: Path = Path("/data")
     pages_url: str = ""
-    """Where people's browsers reach `http_port`, without a trailing slash; empty if nowhere."""
+    """The URL at which browsers reach `http_port`, without a trailing slash; empty if there is none."""
     locust_url: str = ""
     """The same for `locust_port`."""
     http_port: int = 8080
@@ -40,7 +40,7 @@ class Settings:
     keep_runs: int = 100
     """Runs that are over: more of them are not kept."""
     keep_bytes: int = 2 * 1024**3
-    """Of runs that are over, together."""
+    """The limit on the total size of finished runs."""
     keep_age_s: float = 30 * 86_400.0
     """How long after its end a run is kept."""
     debug: bool = False
@@ -51,8 +51,7 @@ class Settings:
 
     @property
     def seen_namespaces(self) -> tuple[str, ...]:
-        """Where objects are watched and listed: where resources are served, and where the agents are;
-        empty means everywhere."""
+        """Returns the namespaces to watch and list: the served ones and the agents'; empty means all."""
         if not self.watch_namespaces:
             return ()
         return tuple(sorted({*self.watch_namespaces, self.namespace}))

@@ -1,7 +1,7 @@
 """The faults of the lab: each kind a folder here and a line in FAULTS.
 
-`contract.FaultKind` is what the life that all faults have (`reconciler`) and the operator's other rooms may
-know of one; they ask the table.
+`contract.FaultKind` is all that the shared lifecycle (`reconciler`) and the rest of the operator know
+of a kind; they look it up in the table.
 """
 
 from typing import Any, Final
@@ -12,4 +12,4 @@ from faultlab_operator.faults.contract import FaultKind
 FAULTS: Final[dict[str, FaultKind[Any]]] = {
     fault.resource.kind_name: fault for fault in (partition.FAULT, process.FAULT, clock.FAULT)
 }
-"""By the kind of their resource."""
+"""All faults, by the kind of their resource."""

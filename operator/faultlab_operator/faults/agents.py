@@ -86,7 +86,7 @@ class Agents:
         return await self._ask("GET", node, "/v1/injections", None, InjectionsStatus)
 
     async def states(self, fault: str, pods: Iterable[PodAt]) -> dict[str, InjectionState]:
-        """What stands of one fault on the nodes of these pods, by the pod's name."""
+        """Returns the state of one fault's injection for each of these pods, by pod name."""
         answers = await asyncio.gather(*(self.standing(node) for node in sorted({at.node for at in pods})))
         return {
             state.pod.name: state for answer in answers for state in answer.injections if state.id == fault

@@ -1,4 +1,4 @@
-"""What a fault's status says about its leases: since when, until when, and whether there was a gap."""
+"""Records a fault's leases in its status: start, end and any interruption."""
 
 from datetime import timedelta
 from typing import Final

@@ -1,4 +1,4 @@
-"""What the life of a fault asks of its kind: all that the general rooms know of one.
+"""The interface between a kind of fault and the rest of the operator.
 
 The life is the same for all: choose, inject, prove, hold, heal, prove the heal. So are leases, interruptions,
 refusals, dry runs and what is written into conditions and Events. A kind says whom it does what to, what the
@@ -20,14 +20,15 @@ if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
 
 LEASE_MS: Final = 3000
-"""Of every injection. It is renewed each second; an injection that nobody renews ends with it."""
+"""The lease duration of every injection. It is renewed each second; an injection that nobody renews ends with
+it."""
 
 FaultT = TypeVar("FaultT", bound=FaultResource)
 
 
 @dataclass(frozen=True)
 class Scope:
-    """What a fault may touch, as it is now: one system's pods in one namespace."""
+    """The current possible targets of a fault: one system's pods in one namespace."""
 
     system: "Key"
     members: tuple[str, ...]
@@ -35,18 +36,18 @@ class Scope:
     load_pods: tuple[str, ...]
     """The pods that load the system."""
     pods: Mapping[str, PodAt]
-    """Those of both that run, by name."""
+    """The running member and client pods, by name."""
     leader: str | None = None
     """The member that leads, if one does and it is known."""
     places: Mapping[str, Place] = field(default_factory=dict)
-    """By member, see `System.places`."""
+    """Each member's role and part; see `System.places`."""
 
 
 class Verb(NamedTuple):
-    """What the fault does to pods, as sentences need it. After each comes `status.shown`."""
+    """The forms of the verb that describes the fault in messages. After each comes `status.shown`."""
 
     do: str
-    """As in "would cut demo-0"."""
+    """The infinitive, as in "would cut demo-0"."""
     does: str
     done: str
     manner: str = ""
@@ -54,13 +55,13 @@ class Verb(NamedTuple):
 
 
 class Proof(NamedTuple):
-    """What measuring said: not that the fault was asked for, but that it is so."""
+    """The result of measuring whether a fault has taken effect."""
 
     holds: bool
     said: str
-    """In words, for a condition: what was found, or what is not as it should be."""
+    """The message for a condition: the finding, or the discrepancy."""
     onsets: tuple[tuple[str, str], ...] = ()
-    """For a `triggered` fault: the pods on which it has begun, each with the time."""
+    """The pods on which a `triggered` fault has begun, each with the time."""
 
 
 class Gesture(NamedTuple):
@@ -68,7 +69,7 @@ class Gesture(NamedTuple):
 
     name: str
     title: str
-    """On the button."""
+    """The button's label."""
     on: Literal["member", "edge"]
     spec: Callable[..., Mapping[str, Any]]
     """Given the member's name, or of an edge who is not to be heard any more and by whom: what of the fault's
@@ -91,26 +92,26 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     touches: Callable[[FaultT], frozenset[str]]
     """The names of the pods that it concerns, as chosen."""
     injections: Callable[[FaultT, Mapping[str, PodAt]], dict[str, AnyInjection]]
-    """What each node's agent is told, by the node's name. Given are the pods that it touches, as far as they
-    run. An injection's id is `fault.id`, its lease LEASE_MS."""
+    """Builds the injection for each node's agent, by node name. Given are the pods that it touches, as far as
+    they run. An injection's id is `fault.id`, its lease LEASE_MS."""
     prove: Callable[["Agents", FaultT, Scope, bool], Awaitable[Proof]]
     """Measures whether the fault stands or, if the last argument is False, whether nothing is left of it.
     Raises AgentError when that cannot be measured now."""
     obstacles: frozenset[str] = frozenset()
     """Reasons of its own refusals that may pass while the fault waits, beside `standing.OBSTACLES`."""
     makes: Callable[[FaultT], str | None] = lambda _: None
-    """What it makes of the members that it touches, in a word for the lab's page: `paused`. None where it is
-    about what is between members."""
+    """Returns the state of affected members in one word for the lab's page: `paused`. None where it is about
+    what is between members."""
     gestures: tuple[Gesture, ...] = ()
-    """What the lab's page offers of it."""
+    """The actions that the lab's page offers for this kind."""
     verb_for: Callable[[FaultT], Verb | None] = lambda _: None
     """A more exact verb for one fault, if the kind has several actions."""
     kills: Callable[[FaultT], frozenset[str]] = lambda _: frozenset()
     """The ids of containers that it ends on purpose; their restarts are not reported."""
     aftermath_s: float = 0.0
-    """For how long after the heal a container's restart is still attributed to the fault."""
+    """A container restart up to this long after the heal is still attributed to the fault."""
 
     def describe(self, fault: FaultT, form: Literal["do", "does", "done"] = "does") -> str:
-        """What the fault does to whom, as in "pauses demo-0"."""
+        """Describes the fault's effect and targets, as in "pauses demo-0"."""
         verb = self.verb_for(fault) or self.verb
         return f"{getattr(verb, form)} {fault.status.shown} {verb.manner}".rstrip()

@@ -1,4 +1,4 @@
-"""What a fault does to each pod: when it began there, and which containers were restarted under it."""
+"""Records a fault's impact on each pod: when it began, and which containers were restarted."""
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping

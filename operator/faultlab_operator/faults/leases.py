@@ -35,10 +35,10 @@ RETRY_EVERY_S = 0.25
 RECONNECT_EVERY_S = 0.1
 """After an error: a restarted agent has to be reached within what is left of the lease."""
 VALID_MS = int(REQUEST_TIMEOUT_S * 1000)
-"""For how long an agent may do what it is told: no longer than the answer is waited for."""
+"""A request to an agent is valid only as long as the operator waits for its response."""
 
 Wanted = Mapping[str, tuple[AnyInjection, ...]]
-"""By node, everything that should stand there now."""
+"""The injections that should be active now, by node."""
 
 
 class NodeLease:
@@ -48,9 +48,9 @@ class NodeLease:
         self.node = node
         self.wanted: tuple[AnyInjection, ...] = ()
         self.told: tuple[AnyInjection, ...] = ()
-        """What is wanted, without the faults that are withheld."""
+        """The desired injections, except those of withheld faults."""
         self.confirmed: tuple[AnyInjection, ...] | None = None
-        """What the agent last confirmed; None before the first answer."""
+        """The injections that the agent last confirmed; None before its first response."""
         self.error: str = ""
         """Why the last request failed; empty when it did not."""
         self.applied: dict[tuple[str, str], str] = {}
@@ -65,7 +65,7 @@ class NodeLease:
         """Wanted fault -> when its lease ends, or began to be missing for longer than one."""
         self._free_at = 0.0
         self._agents_clock: tuple[int, float] | None = None
-        """What the agent's clock showed, and when it was asked on ours; None: to be asked again."""
+        """A reading of the agent's clock and our time of asking for it; None if it must be read again."""
         self._agents = agents
         self._clock = clock
         self._wake = asyncio.Event()
@@ -135,7 +135,8 @@ class NodeLease:
         answered.set_result(None)
 
     async def _tell(self, wanted: tuple[AnyInjection, ...]) -> tuple[InjectionsStatus, float]:
-        """What the agent answered, and when it was told at the earliest. Raises AgentError.
+        """Sends the injections; returns the response and the earliest time the agent can have received them.
+        Raises AgentError.
 
         After an error its clock is asked first: a request without the time until when it is valid could be
         done when nobody counts on it any more.
@@ -215,7 +216,7 @@ class Leases:
             await asyncio.wait(answers, timeout=left, return_when=asyncio.FIRST_COMPLETED)
 
     def first_sent(self, fault_id: str, selected_at: datetime) -> dict[str, datetime]:
-        """By node, the earliest moment at which its agent can have learned of the fault."""
+        """Returns, by node, the earliest time at which its agent can have learned of the fault."""
         inherited = selected_at < self._started_at  # The previous operator may have sent it.
         return {
             node: selected_at if inherited else lease.first_sent[fault_id]

@@ -26,7 +26,7 @@ def family(address: str) -> str:
 
 
 def ways(source: Iterable[str], target: Iterable[str]) -> tuple[str, ...]:
-    """Those of the target's addresses at which a pod with the source's addresses reaches it."""
+    """Returns the target's addresses that a pod with the source's addresses can reach."""
     families = {family(address) for address in source}
     return tuple(address for address in target if family(address) in families)
 

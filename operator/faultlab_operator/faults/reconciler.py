@@ -145,7 +145,7 @@ class FaultReconciler:
         return wanted(permitted, self._pods_of, self._services.clock.now())
 
     def _pods_of(self, fault: FaultResource) -> dict[str, PodAt]:
-        """Where the pods that the fault touches run now."""
+        """Returns the current locations of the fault's pods."""
         names = FAULTS[fault.kind_name].touches(fault)
         return place_pods(names, fault.target_namespace, self._services.cache)
 

@@ -1,4 +1,4 @@
-"""What the resources of all kinds of faults have in common: whom they may touch, for how long, how far it is.
+"""The fields shared by all fault resources: targets, duration and progress.
 
 A kind's spec and status rest on these and add their own. Its descriptions may be put in its own words by
 writing a field again.
@@ -39,7 +39,7 @@ def _roles() -> tuple[str, ...]:
 Role = Annotated[str, OneOf(_roles)]
 
 BY_SYSTEM: Final = f"{{system: {{kind: {next(iter(SYSTEMS))}, name: NAME}}}}"
-"""What a selector may look like, for messages."""
+"""An example selector for messages."""
 
 Members = Annotated[list[MemberName], Field(min_length=1, max_length=9)]
 
@@ -173,7 +173,7 @@ class FaultSpec(_InOrder):
 
     @property
     def lasts(self) -> Duration:
-        """From its injection to its heal."""
+        """The time from injection to heal."""
         return self.duration
 
 
@@ -247,7 +247,7 @@ class FaultStatus(_InOrder, Status):
 
     @property
     def shown(self) -> str:
-        """What was chosen, in a word."""
+        """A short summary of the selection."""
         raise NotImplementedError
 
 

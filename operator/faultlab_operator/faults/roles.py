@@ -10,7 +10,7 @@ from faultlab_operator.faults.resource import LED, FaultSpec, Side
 from faultlab_operator.systems.contract import Place
 
 MOST: Final = 16
-"""What a fault's status has room for."""
+"""The most members that a fault's status can list."""
 
 
 @dataclass(frozen=True)
@@ -20,7 +20,7 @@ class Members:
     names: tuple[str, ...]
     leader: str | None
     places: Mapping[str, Place] = field(default_factory=dict)
-    """By member, see `System.places`."""
+    """Each member's role and part; see `System.places`."""
 
 
 def members_of(side: Side | None, members: Members, choose: random.Random) -> list[str]:
@@ -55,7 +55,7 @@ def members_of(side: Side | None, members: Members, choose: random.Random) -> li
 
 
 def _placed(side: Side, members: Members) -> list[str]:
-    """Those with the role, or with any, in the part that the side names."""
+    """Returns the members in the side's part that have its role, or any role if it names none."""
     places = members.places
     parts = dict.fromkeys(place.part for place in places.values() if place.part is not None)
     if side.part is not None and side.part not in parts:

@@ -1,4 +1,4 @@
-"""What a fault may touch, looked up in the operator's cache: a system's members, their pods, their leader."""
+"""Looks up a fault's possible targets in the cache: a system's members, their pods and their leader."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -44,7 +44,7 @@ def with_leader(scope: Scope, hub: MembersHub) -> Scope:
 
 
 def place_pods(names: Iterable[str], namespace: str, cache: Cache) -> dict[str, PodAt]:
-    """Where the pods run, by name; those that do not run are left out."""
+    """Returns the locations of the running pods, by name."""
     places = {}
     for name in names:
         pod = cache.get("Pod", namespace, name)
@@ -55,7 +55,7 @@ def place_pods(names: Iterable[str], namespace: str, cache: Cache) -> dict[str, 
 
 
 def in_words(labels: Mapping[str, str]) -> str:
-    """As `kubectl -l` takes them."""
+    """Formats the selector for `kubectl -l`."""
     return ",".join(f"{name}={value}" for name, value in labels.items())
 
 

@@ -47,19 +47,19 @@ def parsed(obj: Mapping[str, Any]) -> FaultResource | None:
 
 
 def fault_id(obj: Mapping[str, Any]) -> str:
-    """As `FaultResource.id`."""
+    """Computes `FaultResource.id` from a raw object."""
     metadata = obj["metadata"]
     return f"{metadata.get('namespace')}/{metadata['name']}/{metadata.get('uid')}"
 
 
 def cut_edges(obj: Mapping[str, Any]) -> tuple[CutEdge, ...]:
-    """Who does not hear whom while it stands, as its status says; nobody where a fault cuts no network."""
+    """Returns the cut edges from the fault's status; none if it is not a network fault."""
     cut = (obj.get("status") or {}).get("cutEdges") or ()
     return tuple(CutEdge(edge["source"], edge["target"]) for edge in cut)
 
 
 def namespace_of(obj: Mapping[str, Any]) -> str:
-    """Where the pods are that it touches, as the status pinned it."""
+    """Returns the namespace of the fault's targets, as pinned in its status."""
     return str((obj.get("status") or {}).get("namespace") or obj["metadata"].get("namespace"))
 
 

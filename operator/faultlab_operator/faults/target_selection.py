@@ -52,7 +52,8 @@ async def choose(services: Services, agents: Agents, fault: FaultResource) -> Fa
 def choose_now(
     services: Services, fault: FaultResource, scope: Scope, others: tuple[FaultResource, ...] = ()
 ) -> FaultStatus:
-    """With the roles that the hub knows. The seed that is used is kept in the fault's status at once."""
+    """Selects the targets using the roles that the hub currently knows. The seed that is used is kept in the
+    fault's status at once."""
     if fault.status.seed is None:
         fault.status.seed = fault.spec.seed
     if fault.status.seed is None:

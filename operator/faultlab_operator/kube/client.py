@@ -81,7 +81,7 @@ class KubeClient:
             await self._api.client.close()
 
     async def version(self) -> str:
-        """Of the API server, as `v1.34.4`."""
+        """Returns the API server's version, such as `v1.34.4`."""
         return str((await self._call("GET", "/version"))["gitVersion"])
 
     async def get(self, kind: str, namespace: str, name: str) -> Object:

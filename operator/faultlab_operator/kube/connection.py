@@ -1,4 +1,4 @@
-"""Where the API server is and who we are to it: in-cluster first, else a kubeconfig.
+"""Finds the API server and the credentials: in-cluster first, otherwise from a kubeconfig.
 
 Tokens expire (a cluster may end them within the hour, and mounts new ones in time), so the operator's own
 client and kopf both ask for another when the API server refuses the one that they have.
@@ -16,7 +16,7 @@ from faultlab_operator.errors import Unavailable
 
 
 class Connection:
-    """What both the operator's own client and kopf's watches need."""
+    """The connection settings shared by the operator's client and kopf's watches."""
 
     def __init__(self, chosen: Chosen) -> None:
         """Raises CredentialsError, OSError or ValueError for what cannot be used."""
@@ -37,7 +37,7 @@ class Login(kopf.ConnectionInfo):  # type: ignore[misc]
     """
 
     said: str | None
-    """In the header `Authorization`."""
+    """The value of the `Authorization` header."""
     context: ssl.SSLContext | None
     impersonation: list[tuple[str, str]]
 

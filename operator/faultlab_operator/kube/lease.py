@@ -15,12 +15,12 @@ log = logging.getLogger(__name__)
 
 LEASE: Final = "faultlab-operator"
 REQUEST_S: Final = 2.0
-"""For one request: a renewal that hangs must leave time for another."""
+"""The timeout of one request: a renewal that hangs must leave time for another."""
 AGAIN_S: Final = 0.2
 """After a renewal that failed."""
 GIVE_UP_S: Final = 10.0
-"""So long a lock that ran out is still tried to be renewed: on a machine out of breath an API server's
-answers take seconds, and starting anew takes more of them."""
+"""Renewal of an expired lock is retried for this long: on an overloaded machine the API server takes seconds
+to respond, and a restart needs even more requests."""
 
 
 class LeaderLock:

@@ -23,7 +23,7 @@ COMPONENT: Final = "load"
 LOGIN_FOLDER: Final = "/etc/faultlab/login"
 TERMINATION_GRACE_S: Final = 5
 WITH_SESSIONS: Final = "faultlab"
-"""What a store speaks that applies a write once however often it is sent."""
+"""The protocol of stores that apply a write once, however often it is sent."""
 
 
 def load_pod_name(name: str) -> str:
@@ -36,7 +36,7 @@ def arrival_of(load: LoadTest) -> Arrival:
 
 
 def keys_of(load: LoadTest) -> Keys:
-    """What the spec leaves out is as `Keys` has it."""
+    """Converts the spec's keys; omitted fields take the defaults of `Keys`."""
     said = load.spec.keys.model_dump(exclude_none=True)
     if (every := said.pop("move_every", None)) is not None:
         said["move_every_ms"] = round(Duration(every).ms)
@@ -44,7 +44,7 @@ def keys_of(load: LoadTest) -> Keys:
 
 
 def shape_of(load: LoadTest) -> Shape | None:
-    """As the load pod has it."""
+    """Converts the spec's shape to the load pod's format."""
     shape = load.spec.shape
     if shape is None:
         return None
@@ -62,7 +62,7 @@ def shape_of(load: LoadTest) -> Shape | None:
 
 
 def stop_of(load: LoadTest) -> Stop | None:
-    """As the load pod has it."""
+    """Converts the spec's stop conditions to the load pod's format."""
     stop = load.spec.stop
     if stop is None:
         return None
@@ -82,7 +82,8 @@ def load_config(
     speaks: str = WITH_SESSIONS,
     login: str | None = None,
 ) -> LoadConfig:
-    """What the load pod reads; `seed` is used where the spec names none. For `login` see `load_children`."""
+    """Builds the load pod's configuration; `seed` is used if the spec has none. For `login` see
+    `load_children`."""
     spec = load.spec
     return LoadConfig(
         name=load.metadata.name,

@@ -48,7 +48,7 @@ class LoadTestReconciler:
         self._counted: dict[Key, float] = {}
 
     async def reconcile(self, key: Key) -> float | None:
-        """See `Reconciler`."""
+        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         services = self._services
         obj = services.cache.get(*key)
         if obj is None or is_going(obj):
@@ -244,7 +244,7 @@ def _numbers(status: LoadStatus) -> dict[str, Any]:
 
 
 def _words(status: LoadStatus) -> str:
-    """What the load does, and what it was told where that is something else."""
+    """Describes the actual load, and the requested load if it differs."""
     if status.message:
         return status.message
     wanted = status.users if status.told is None else status.told.users

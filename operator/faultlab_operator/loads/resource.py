@@ -128,7 +128,7 @@ class Keys(Model):
 
 
 Times = Annotated[float, Field(ge=0, le=50)]
-"""By what users or rate are multiplied. `_SOMETHING` has the lower bound."""
+"""A multiplier for the number of users or the rate. `_SOMETHING` has the lower bound."""
 _SOMETHING: Final = Rule(
     # Not in the schema: a server that is given a whole number cuts off what a bound has behind its point.
     "self.times >= 0.05",

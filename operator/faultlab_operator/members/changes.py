@@ -1,4 +1,4 @@
-"""What a member goes through that tells no events of its own, by what it answers when it is asked.
+"""Derives events from the polled status of a member that reports none itself.
 
 A server that the lab did not make has no stream of events. Its answers are compared, each with the one
 before, and what differs is told as the events that every system with leaders has, in the server's own words
@@ -22,12 +22,12 @@ time; only a start that is later by more is another one."""
 class _Change(NamedTuple):
     type: str
     said: str
-    """What follows the member's name."""
+    """The text that follows the member's name."""
     weight: Weight = "news"
 
 
 class Changes:
-    """Of one member at one address."""
+    """Tracks the status changes of one member at one address."""
 
     def __init__(self) -> None:
         self._last: MemberStatus | None = None
@@ -71,7 +71,7 @@ class Changes:
 
 
 def present(status: MemberStatus, now: datetime) -> list[MemberEvent]:
-    """What a member is, for who begins to listen `now` and wants nothing of its past.
+    """Returns events for a member's current state, for a subscriber that starts `now` without history.
 
     These events are of no process's life: their `incarnation` is empty, since the member itself may yet tell
     the same.

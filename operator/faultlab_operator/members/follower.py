@@ -213,5 +213,5 @@ class MemberFollower:
 
 
 def _news(view: MemberView) -> tuple[object, ...]:
-    """What of a view is worth telling: indexes move all the time."""
+    """Returns the fields whose changes are worth a notification; indexes change all the time."""
     return view.reachable, *(view.status.news() if view.status is not None else ())

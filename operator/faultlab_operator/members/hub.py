@@ -166,7 +166,7 @@ class MembersHub:
         return {member: follower.address for member, follower in cluster.followers.items()}
 
     def admin_url(self, system: Key, member: str) -> str | None:
-        """Where a member with an admin port takes orders; None for one that is not followed."""
+        """Returns the URL of a member's admin port; None if the member is not followed."""
         cluster = self._clusters.get(system)
         follower = None if cluster is None else cluster.followers.get(member)
         return None if follower is None else follower.base

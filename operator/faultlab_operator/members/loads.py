@@ -215,7 +215,7 @@ class LoadsHub:
         return size
 
     async def fetch_page(self, namespace: str, name: str, path: str, *, longest: int) -> bytes:
-        """What Locust's own page serves under this path, at most `longest` bytes.
+        """Fetches this path from Locust's web UI, reading at most `longest` bytes.
 
         Raises MemberUnreachable if it cannot be had, or is longer.
         """
@@ -246,7 +246,7 @@ class LoadsHub:
 
 
 def _nobody_listens() -> None:
-    """For those whose polls wake nobody."""
+    """Does nothing: the callback for polls that have no listener."""
 
 
 @contextlib.contextmanager

@@ -1,4 +1,4 @@
-"""What all kinds have in common: names, metadata, conditions, and how a model says its CEL rules."""
+"""The parts shared by all kinds: names, metadata, conditions and CEL rules."""
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
@@ -68,7 +68,7 @@ class Rule:
 
 
 def system_name_rules(most: int, derived: str = "member") -> tuple[Rule, ...]:
-    """Of a resource whose pods are named after it, so that its own name may have `most` characters."""
+    """Returns the name rules of a resource whose pods are named after it; `most` limits the length."""
     return (
         Rule(
             f"size(self.metadata.name) <= {most}",
@@ -119,14 +119,14 @@ class Model(BaseModel):
         return reference
 
     def wire(self) -> dict[str, Any]:
-        """As on the wire: camelCase, without what is not set."""
+        """Serializes the model in camelCase, without unset fields."""
         return self.model_dump(mode="json", by_alias=True, exclude_none=True)
 
 
 @dataclass(frozen=True, slots=True)
 class OneOf:
-    """Of a string: one of the names in a table, which the CRD lists. The table is asked when a schema is made
-    or a value is checked, so it may rest on this module."""
+    """Restricts a string to the names in a table, which the CRD lists. The table is asked when a schema is
+    made or a value is checked, so it may rest on this module."""
 
     names: Callable[[], Iterable[str]]
 
@@ -219,8 +219,8 @@ class Resource(BaseModel):
 
     @classmethod
     def parse(cls, obj: Mapping[str, Any]) -> Self:
-        """From the wire. Raises pydantic.ValidationError where the API server let something through
-        that the models do not know (an object older than its CRD)."""
+        """Parses an object from the API server. Raises pydantic.ValidationError where the API server let
+        something through that the models do not know (an object older than its CRD)."""
         return cls.model_validate(obj)
 
 

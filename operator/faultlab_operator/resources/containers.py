@@ -1,4 +1,4 @@
-"""What the specs of several resources say of the containers that are made for them."""
+"""Container settings shared by the specs of several resources."""
 
 from typing import Annotated
 

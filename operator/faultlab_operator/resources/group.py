@@ -1,4 +1,4 @@
-"""What the resources of small systems have in common: members with roles, each a pod."""
+"""The base models of small systems, whose members each have a role and a pod."""
 
 from typing import ClassVar, Final
 

@@ -18,7 +18,7 @@ def _as_text(value: Any) -> Any:
 
 
 def _in_schema(schema: dict[str, Any]) -> None:
-    """As Kubernetes' own: an API server takes `cpu: 1` as it takes `cpu: "1"`.
+    """Makes the schema accept both `cpu: 1` and `cpu: "1"`, like Kubernetes' own quantities.
 
     It reckons that such a string may be as long as a request, whatever maxLength says, so that only a
     short expression keeps within what rules may cost.

@@ -1,4 +1,4 @@
-"""From pydantic's JSON schema to the structural schema that a Kubernetes API server accepts.
+"""Converts pydantic's JSON schema to the structural schema that an API server accepts.
 
 What a structural schema may not have, and what becomes of it: `$ref` is put in place, `anyOf` with
 null becomes the other alternative (an optional field is left out, never null), `const` becomes an

@@ -1,4 +1,4 @@
-"""What a scenario leaves behind, and how it goes: its load and its systems, and with them all they own."""
+"""Deletes a scenario's load and systems, and with them everything they own."""
 
 from collections.abc import Mapping
 from typing import Any

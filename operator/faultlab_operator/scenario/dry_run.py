@@ -47,7 +47,8 @@ async def refusals(services: Services, scenario: Scenario, seed: int) -> tuple[s
 
 
 def beyond_judging(scenario: Scenario, cache: Cache | None = None) -> list[str]:
-    """What is expected there that none of its systems promises. `cache` has those that are its guests."""
+    """Reports the expectations that none of the scenario's systems supports. `cache` has those that are its
+    guests."""
     own, parts = own_systems(scenario), list[str]()
     for key in systems_of(scenario):
         manifest = system_manifest(scenario, own[key]) if key in own else cache and cache.get(*key)

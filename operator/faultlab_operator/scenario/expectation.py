@@ -1,4 +1,4 @@
-"""What a scenario may expect of its run: each a check by name, or an anomaly that has to occur."""
+"""A scenario's expectations: each is a named check, or an anomaly that must occur."""
 
 from collections.abc import Iterable
 from typing import Annotated, ClassVar, Final
@@ -29,7 +29,7 @@ AnomalyName = Annotated[str, OneOf(_anomalies)]
 
 _TIMES: Final = ["failover", "unavailability"]
 _NUMBERS: Final = sorted(name for system in SYSTEMS.values() for name in system.measures)
-"""What systems measure themselves."""
+"""The names of the measures that systems provide."""
 _BOUNDED: Final = " and ".join(f"check: {name}" for name in (*_TIMES, *_NUMBERS))
 _NUMBER: Final = r"^[0-9]{1,6}([.][0-9]{1,3})?$"
 

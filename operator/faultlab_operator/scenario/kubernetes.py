@@ -68,7 +68,7 @@ class KubernetesWorld:
         self._namespace = scenario.metadata.namespace
         self._run = run
         self.progress = progress
-        """What the run's record says; set to the step's before its actions."""
+        """The progress for the run's record; updated from each step before its actions run."""
         self._seed = seed
         self.seen = Observation()
 

@@ -1,4 +1,4 @@
-"""What a machine manages: how much load it is offered, and what a run says where more was wanted.
+"""Lowers the offered load during warm-up to a rate that the machine sustains.
 
 A constant rate that is too high for a machine makes every answer late: operations queue until they are given
 up, and what is measured is the queue. So the warm-up looks what comes of the load, and goes down step by step
@@ -16,11 +16,11 @@ from faultlab_operator.scenario.resource import ScenarioSpec
 MEASURED_S: Final = 2.0
 """How long the load has to have been the same before it is judged: one bad second is no measure."""
 CATCHING_UP: Final = 1.03
-"""Who does more than is offered works off a queue, as after a slow start, and will be done with it."""
+"""Throughput above the offered rate means that a backlog is draining, as after a slow start."""
 HEADROOM: Final = 0.8
-"""Of what a machine does at its limit: there it has nothing left for a fault."""
+"""The share of its peak throughput that a machine is offered, leaving capacity for a fault."""
 LARGEST_STEP: Final = 0.5
-"""So that a machine that was held up for a moment is not taken for one that does next to nothing."""
+"""Limits each reduction, so that a brief stall is not mistaken for a very slow machine."""
 REACHED: Final = 0.95
 """The part of a rate that something rests on, and that is not given up as long as so much of it is done."""
 ROOM_FOR_CHANCE: Final = 1.1

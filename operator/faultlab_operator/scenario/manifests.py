@@ -1,4 +1,4 @@
-"""What a scenario creates and what it uses: its systems, its load and its faults as whole manifests. Pure."""
+"""Builds the full manifests of a scenario's systems, load and faults. Pure."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -16,7 +16,7 @@ from faultlab_operator.systems.reference import SystemReference
 
 
 def own_systems(scenario: Scenario) -> dict[Key, SystemManifest]:
-    """What the scenario creates before its load."""
+    """Returns the systems that the scenario creates before its load."""
     namespace = scenario.metadata.namespace
     return {Key(each.kind, namespace, each.metadata.name): each for each in scenario.spec.systems}
 

@@ -22,7 +22,7 @@ class Plain(NamedTuple):
     obj: Mapping[str, Any] | None
     """None where there is none of the name."""
     pods: Sequence[Mapping[str, Any]] = ()
-    """Those of the scenario's own StatefulSets and Deployments, as far as they may say what keeps them."""
+    """The pods of the scenario's own StatefulSets and Deployments that may explain a delay."""
 
 
 def see_systems(scenario: Scenario, cache: Cache, plain: Mapping[Key, Plain]) -> dict[Key, SystemSeen]:

@@ -1,4 +1,4 @@
-"""Whose an object is: this scenario's, nobody's any more, or somebody's who would be disturbed. Pure."""
+"""Decides whether an object belongs to this scenario, is orphaned, or is in use by somebody else. Pure."""
 
 from collections.abc import Mapping
 from typing import Any, Final, Literal

@@ -44,7 +44,7 @@ WARM_UP_PATIENCE_S = 15.0
 FAULT_SLACK_S = 15.0
 """Beyond the last fault's end, for its injection and its heal."""
 APART_S = 0.5
-"""By how much less than planned faults may be apart: so long it takes to inject and to prove one."""
+"""The gap between faults may be this much shorter than planned: the time to inject and verify one."""
 HEAL_TIMEOUT_S = 20.0
 CHANGE_PATIENCE_S = 60.0
 """Beyond the last change, until its system is what it shall be."""
@@ -80,7 +80,7 @@ class Progress:
         return None if record is None else parse_time(record.started_at)
 
     def because(self, reason: str) -> "Progress":
-        """With a further reason; a reason is given once."""
+        """Returns the progress with this reason added, unless it is already there."""
         if not reason or reason in self.reasons or len(self.reasons) >= MAX_REASONS:
             return self
         return replace(self, reasons=(*self.reasons, reason))
@@ -94,13 +94,13 @@ class Progress:
         return replace(self, phase=phase, phases=entered)
 
     def break_off(self, reason: str, now: datetime) -> "Progress":
-        """On to Heal, whatever phase this is."""
+        """Aborts the current phase and goes on to Heal."""
         return replace(self.because(reason), broken_off=True).enter("Heal", now)
 
 
 @dataclass(frozen=True)
 class Step:
-    """What comes next."""
+    """The next step of a run."""
 
     progress: Progress
     actions: tuple[Action, ...] = ()
@@ -136,7 +136,7 @@ def expected_ms(spec: ScenarioSpec) -> int:
 
 
 def timeline_ms(spec: ScenarioSpec) -> float:
-    """From the start of the Fault phase to the last change, or the planned end of the last fault."""
+    """Returns the time from the start of the Fault phase to the last change or planned end of a fault."""
     lasting = [(entry.at.ms, entry.fault.spec.duration) for entry in spec.timeline]
     ends = [at_ms + (0.0 if duration is None else duration.ms) for at_ms, duration in lasting]
     return max((*ends, *(change.at.ms for change in spec.changes)), default=0)
@@ -341,7 +341,8 @@ def _kept_apart(look: _Look, at_s: float) -> float:
 
 
 def _changes(look: _Look, elapsed_s: float, waits: list[float]) -> tuple[list[Action], str]:
-    """What is to be changed now, and what is not yet as it shall be. Adds to `waits` when the next is due."""
+    """Returns the changes that are due, and a description of those still pending. Adds to `waits` when the
+    next is due."""
     actions: list[Action] = []
     unchanged = ""
     wanted = changes_of(look.spec)

@@ -78,7 +78,7 @@ def set_verdict(
 
 
 def report_url(pages_url: str, uid: str, document: VerdictDocument | None) -> str | None:
-    """Where a browser finds the run's report; None without a report, or where no browser gets."""
+    """Returns the URL of the run's report; None if there is no report or browsers cannot reach it."""
     return (
         f"{pages_url}/v1/runs/{uid}/artifacts/{REPORT_FILE}" if pages_url and document is not None else None
     )

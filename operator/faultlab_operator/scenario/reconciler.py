@@ -43,7 +43,7 @@ class ScenarioReconciler:
         self._services = services
         self._store = store
         self._runs: dict[str, OngoingRun] = {}
-        """By the scenario's uid."""
+        """The runs in progress, by scenario uid."""
         self._uids: dict[Key, str] = {}
 
     async def close(self) -> None:

@@ -33,7 +33,7 @@ MAX_REASONS: Final = 8
 
 @dataclass(frozen=True, slots=True)
 class Bounds:
-    """Of the runs that are over."""
+    """The retention limits for finished runs."""
 
     runs: int
     size: int
@@ -48,7 +48,7 @@ def longest_history(settings: Settings) -> int:
 
 
 def beyond(over: Sequence[StoredRun], bounds: Bounds, now: datetime) -> list[StoredRun]:
-    """Those that have to go, oldest first: what is too old, and what the newest leave no room for."""
+    """Returns the runs to delete, oldest first: those too old, and those displaced by newer ones."""
     gone: list[StoredRun] = []
     count, size, full = 0, 0, False
     for run in sorted(over, key=_ended, reverse=True):
@@ -60,7 +60,7 @@ def beyond(over: Sequence[StoredRun], bounds: Bounds, now: datetime) -> list[Sto
 
 
 def begun(scenario: Scenario, now: datetime) -> RunSummary:
-    """What is known of a run before it has done anything."""
+    """Returns the summary of a run that has just started."""
     metadata = scenario.metadata
     return RunSummary(
         namespace=metadata.namespace,
@@ -80,7 +80,7 @@ def under_way(run: StoredRun, scenario: Mapping[str, Any] | None) -> bool:
 
 
 def as_of_now(run: StoredRun, scenario: Mapping[str, Any] | None) -> RunSummary:
-    """What is shown of a run: of one under way, with the phase that its Scenario is in."""
+    """Returns a run's summary, with its Scenario's current phase if it is still in progress."""
     if run.summary.ended_at is not None or not under_way(run, scenario) or scenario is None:
         return run.summary
     phase = (scenario.get("status") or {}).get("phase") or "Pending"
@@ -127,7 +127,8 @@ class RunKeeper:
         services.cache.listen(self._notice)
 
     async def run(self) -> None:
-        """At the start, after each run that ends or is deleted, and every TIDY_S; until cancelled."""
+        """Applies retention at the start, after a run ends or is deleted, and every TIDY_S, until
+        cancelled."""
         while True:
             self._changed.clear()
             try:

@@ -1,4 +1,4 @@
-"""What one operator process holds of a run that goes on: its directory, its recorder, its judge."""
+"""The operator's state for a run in progress: its directory, recorder and judge."""
 
 import contextlib
 import importlib.metadata
@@ -49,7 +49,7 @@ class OngoingRun:
         self.plain: dict[Key, Plain] = {}
         """The scenario's objects of Kubernetes' own kinds, as last looked up."""
         self.refusals: tuple[str, ...] | None = None
-        """See Observation.refusals."""
+        """The result of the dry run; see `Observation.refusals`."""
         self.unjudged = ""
         """Why the judge cannot be started; empty while it may."""
         self.writers = Writers(services, scenario.metadata.namespace)
@@ -114,12 +114,12 @@ class OngoingRun:
             await self.judge.close()
 
     def load_started(self, moment_ns: int) -> None:
-        """Where the history's 0 is, in wall-clock nanoseconds."""
+        """Records the origin of the history, in wall-clock nanoseconds."""
         self.load_started_at = from_wall_ns(moment_ns)
         self.recorder.load_start_ns = wall_ns(self.load_started_at)
 
     def _restore(self) -> None:
-        """What an operator before this one wrote down."""
+        """Restores the state that a previous operator process saved."""
         if not (self.directory / RUN_FILE).exists():
             return
         with contextlib.suppress(RecordError):
@@ -130,7 +130,7 @@ class OngoingRun:
             self.missed = record.missed
 
     def _versions(self, scenario: Scenario) -> dict[str, str]:
-        """Of all that took part; of a system whose members differ, as while it is changed, each."""
+        """Returns the versions of all participants; several for a system whose members differ."""
         versions = {
             "faultlab": importlib.metadata.version("faultlab"),
             "python": platform.python_version(),

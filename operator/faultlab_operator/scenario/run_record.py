@@ -1,4 +1,4 @@
-"""What `run.json` says of a run, whichever world it ran in. Pure."""
+"""Builds a run's `run.json`, whichever world it ran in. Pure."""
 
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
@@ -25,10 +25,10 @@ CHECK_DEADLINE_S: Final = 60.0
 
 @dataclass(frozen=True)
 class LoadAccount:
-    """What is known of the load beyond its history."""
+    """Information about the load that its history does not contain."""
 
     started_at: str | None = None
-    """See RunRecord.load_started_at."""
+    """The load's start time; see `RunRecord.load_started_at`."""
     missed: int = 0
     history_complete: bool = False
 
@@ -82,7 +82,7 @@ def run_record(
 
 
 def names_of(systems: Sequence[Key]) -> dict[Key, str]:
-    """By what the record calls each: its name, with its kind before it where two kinds have one name."""
+    """Returns each system's name in the record, prefixed with its kind if two kinds share the name."""
     names = [key.name for key in systems]
     return {key: key.name if names.count(key.name) == 1 else f"{key.kind}/{key.name}" for key in systems}
 

@@ -1,4 +1,4 @@
-"""What becomes another while a scenario runs: its systems' specs, step by step. Pure."""
+"""Patches the specs of a scenario's systems step by step during the run. Pure."""
 
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
@@ -8,7 +8,7 @@ from faultlab_operator.scenario.manifests import own_systems, system_manifest
 from faultlab_operator.scenario.resource import Scenario, ScenarioSpec, SystemChange
 
 CHANGED: Final = "faultlab.dev/scenario-changes"
-"""On a system: how many of its scenario's changes it has been given."""
+"""Records on a system how many of its scenario's changes have been applied."""
 
 
 class Changed(NamedTuple):

@@ -1,4 +1,4 @@
-"""Where a scenario runs, as its state machine sees it: what can be observed, and what can be done.
+"""The interface between a scenario's state machine and its world: observations and actions.
 
 The operator implements `World` on Kubernetes; a simulator can implement it under virtual time. All
 actions are safe to repeat: the state machine asks for each again until it observes what it wanted.
@@ -19,7 +19,7 @@ class SystemSeen:
     exists: bool = False
     ready: bool = False
     complaint: str = ""
-    """What keeps it from getting ready and may not pass by itself."""
+    """A problem that keeps it from becoming ready and may not resolve itself."""
     guest: bool = False
     """The scenario uses it as it found it: it is neither created nor removed."""
     foreign: str = ""
@@ -71,7 +71,7 @@ class Observation:
     verdict: Verdict | None = None
     judge_error: str = ""
     lost: str = ""
-    """What the record of the run lacks (events that were never heard, an operator's lost disk)."""
+    """Describes gaps in the run's record, such as missed events or an operator's lost disk."""
 
 
 @dataclass(frozen=True)
@@ -161,10 +161,10 @@ Action: TypeAlias = (
 
 
 class World(Protocol):
-    """What hosts a scenario."""
+    """The environment in which a scenario runs."""
 
     async def observe(self) -> Observation:
-        """What is there now."""
+        """Returns the current state of the world."""
 
     async def perform(self, action: Action) -> None:
         """Does it, or raises; it is asked for again until it is observed to be done."""

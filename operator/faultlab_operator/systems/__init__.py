@@ -1,7 +1,7 @@
 """The systems that the lab runs: each a folder here and a line in SYSTEMS.
 
-`contract.System` is what the other rooms of the operator may know of one; they ask the table and never
-import a system's folder.
+`contract.System` is all that the rest of the operator knows of a system: it uses the table and never
+imports a system's folder.
 """
 
 from typing import Any, Final
@@ -13,4 +13,4 @@ SYSTEMS: Final[dict[str, System[Any]]] = {
     system.resource.kind_name: system
     for system in (raft.SYSTEM, existing.SYSTEM, paxos.SYSTEM, locks.SYSTEM, sharding.SYSTEM)
 }
-"""By the kind of their resource."""
+"""All systems, by the kind of their resource."""

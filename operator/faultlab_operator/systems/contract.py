@@ -1,4 +1,4 @@
-"""What the operator's general rooms ask of a system: all that they know of one."""
+"""The interface between a system and the rest of the operator."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
@@ -26,25 +26,25 @@ class SystemReconciler(Protocol):
     """A `Reconciler` of one kind of system, and what it does besides."""
 
     async def reconcile(self, key: "Key") -> float | None:
-        """See `core.Reconciler`."""
+        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
 
     async def run(self) -> None:
         """Works in the background until cancelled; if it ends by itself, so does the operator."""
 
 
 Finding = tuple[str, list[RunEvent]]
-"""What is wrong, in one sentence, and the events that prove it."""
+"""A violation in one sentence, and the events that prove it."""
 
 Judge = Callable[[Sequence[Event], str], CheckRecord]
 """Holds a history against one of the checker's models."""
 
 
 class MembersCheck(NamedTuple):
-    """What a system promises at all times, held against its members' own events in every run. A promise that
-    was broken is proof, also in a run that does not count otherwise."""
+    """An invariant of a system, checked against its members' events in every run. A promise that was broken
+    is proof, also in a run that does not count otherwise."""
 
     meaning: str
-    """In words for people."""
+    """A readable description of the invariant."""
     run: Callable[[Sequence[RunEvent]], tuple[int, Finding | None]]
     """How many events could have broken it, and what did."""
     anomaly: str | None = None
@@ -54,12 +54,12 @@ class MembersCheck(NamedTuple):
     who gave them is wrong, and nothing is known. An `unknown` with operations allows for both answers: then
     the members' events decide."""
     idle: str = ""
-    """What is said where nothing happened that could have broken it, as may well be in a good run; there it
-    is left out unless a scenario expects it. Empty: every run has something."""
+    """The message for a run that never exercised the invariant, which is normal. The check is then omitted
+    unless the scenario expects it. Empty: every run has something."""
 
 
 class Place(NamedTuple):
-    """What a member is for in its system, for as long as the system is."""
+    """A member's fixed role and part in its system."""
 
     role: str
     part: str | None = None
@@ -67,22 +67,22 @@ class Place(NamedTuple):
 
 
 class SystemRun(NamedTuple):
-    """What a run's record has of one system."""
+    """The part of a run's record that concerns one system."""
 
     settings: Mapping[str, Any]
     """The system's spec as it ran."""
     parts: tuple[str, ...]
-    """See `System.parts`."""
+    """The names of the system's parts; see `System.parts`."""
     expect: Sequence[Mapping[str, str]]
-    """As in the scenario's spec."""
+    """The expectations from the scenario's spec."""
     faults: Sequence[tuple[int, int]]
-    """From the earliest moment at which each can have acted until its heal, on the history's clock (ns)."""
+    """Each fault's window from its earliest possible effect to its heal, on the history's clock (ns)."""
     events: Sequence[RunEvent]
-    """Of its members."""
+    """The events of the system's members."""
     operations: Sequence[Operation]
-    """Of the run's history, in the order of their beginning."""
+    """The operations of the run's history, ordered by start time."""
     targets: Sequence[Collection[str]] = ()
-    """For each of `faults`, the members that it cut off, paused or killed."""
+    """The members that each of `faults` cut off, paused or killed."""
 
 
 class MembersMeasure(NamedTuple):
@@ -90,7 +90,7 @@ class MembersMeasure(NamedTuple):
     `{check: NAME, atMost: "1.25"}`."""
 
     meaning: str
-    """In words for people, as the question that a bound answers."""
+    """A readable description, phrased as the question that a bound answers."""
     take: Callable[[SystemRun], tuple[float | None, str]]
     """The number, None where it cannot be stated, and how it came about. Pure."""
     of_load: bool = True
@@ -101,12 +101,12 @@ class Sentence(NamedTuple):
     """A sentence of a run's story, with the moment by which it is sorted."""
 
     time_ns: int
-    """On the history's clock."""
+    """The time on the history's clock."""
     text: str
 
 
 class Account(NamedTuple):
-    """What a system has to say of a run for people, beside what can be told of any."""
+    """The system-specific part of a run's report."""
 
     parts: tuple[PartRecord, ...] = ()
     story: tuple[str, ...] = ()
@@ -118,9 +118,9 @@ class Account(NamedTuple):
     timed: tuple[Sentence, ...] = ()
     """Merged by time with the sentences about faults and leaders."""
     headline: tuple[str, ...] = ()
-    """What matters most, in one or two sentences. A single one follows the sentence about the fault."""
+    """The main result, in one or two sentences. A single one follows the sentence about the fault."""
     failover: tuple[float | None, str] | None = None
-    """With many leaders: the failover in ms (None if there was none), and how it was measured."""
+    """The failover of a system with many leaders in ms (None if there was none), and how it was measured."""
 
 
 class System(NamedTuple, Generic[ResourceT]):
@@ -134,21 +134,21 @@ class System(NamedTuple, Generic[ResourceT]):
     """The names of the members, which are their pods', that a manifest asks for, in order. The manifest is
     as on the wire: it may be part of a Scenario, or one that the resource's model refuses."""
     doors: Callable[[ResourceT], tuple[PeerAddress, ...]]
-    """Where a load reaches the system."""
+    """Returns the endpoints at which a load reaches the system."""
     speaks: Callable[[ResourceT], str] = lambda _: "faultlab"
-    """What clients speak there, see `LoadConfig.speaks`."""
+    """Returns the client protocol of those endpoints; see `LoadConfig.speaks`."""
     histories: Callable[[Mapping[str, Any]], tuple[str, ...]] | None = None
-    """Of the members that a manifest asks for, those that write a history by themselves; their pods serve on
-    LOCUST_PORT what a load pod does. With such a system a scenario needs no load. None: no member does."""
+    """Returns the members that write their own history; their pods serve a load pod's API on LOCUST_PORT.
+    With such a system a scenario needs no load. None: no member does."""
     parts: Callable[[Mapping[str, Any]], tuple[str, ...]] = lambda _: ()
     """The things that a manifest asks for side by side, by the names that `Expectation.of` may have. Each is
     held by itself to what the system promises. In histories a part is the key."""
     part: Callable[[RunEvent], str | None] = lambda _: None
     """Which of them an event is about."""
     roles: tuple[str, ...] = ()
-    """Of members, beside who leads and who follows: faults may aim by them."""
+    """The roles that faults can target, besides leader and follower."""
     places: Callable[[Mapping[str, Any]], Mapping[str, Place]] = lambda _: {}
-    """By member, which of `roles` and of `parts` is its, in the order of `members`."""
+    """Returns each member's role and part, in the order of `members`."""
     account: Callable[[SystemRun], Account] = lambda _: Account()
     """Pure."""
     selects: Callable[[Mapping[str, Any], Mapping[str, Any]], bool] | None = None
@@ -157,20 +157,19 @@ class System(NamedTuple, Generic[ResourceT]):
     login: Callable[[ResourceT], str | None] = lambda _: None
     """The Secret with the keys `username` and `password` for loads that name none; None: nobody logs in."""
     checks: Mapping[str, MembersCheck] = {}
-    """By name."""
+    """The system's invariants, by name."""
     measures: Mapping[str, MembersMeasure] = {}
-    """By name."""
+    """The system's measures, by name."""
     weak_reads: Callable[[Mapping[str, Any]], str] = lambda spec: (
         "reads: stale" if spec.get("reads") == "stale" else ""
     )
     """The setting by which reads may be stale, as a spec on the wire has it; empty where they must not."""
     voters: Callable[[Sequence[str], Mapping[str, Any]], Sequence[str]] = lambda members, _: members
-    """Of the members, those whose majority it takes to decide anything, by the system's spec as on the wire;
-    nobody where it takes none."""
+    """Returns the voting members, given all members and the raw spec; none if the system needs no quorum."""
     shows: Callable[[str, int, Mapping[str, MemberView]], tuple[Holds | Spread, ...]] = lambda *_: ()
-    """What the lab's page shows of a system beside its members: given its id there, the time, and what the
-    members say. Pure."""
+    """Builds the system's extra views for the lab's page from its id there, the time and the members'
+    statuses. Pure."""
     showed: Callable[[str, int, RunEvent], Holds | Spread | None] = lambda *_: None
     """The same of a past run, as far as an event of a member tells it."""
     leader_title: str = "leader"
-    """What sentences call the member that reports `LeaderElected`, if it does not lead the whole system."""
+    """The title of the member that reports `LeaderElected`, if it does not lead the whole system."""

@@ -1,4 +1,4 @@
-"""Whose clocks a ClockFault shifts, what the agents are told of it, and how it is seen."""
+"""Selects the targets of a ClockFault, builds its injections and verifies their effect."""
 
 import random
 from collections.abc import Mapping
@@ -58,7 +58,8 @@ def injections(fault: ClockFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInj
 
 
 async def prove(agents: "Agents", fault: ClockFault, scope: Scope, stands: bool) -> Proof:
-    """By what the members' clocks say, read through their own code and memory. Raises AgentError."""
+    """Verifies the fault by reading the members' clocks through their own code and memory. Raises
+    AgentError."""
     states = await agents.states(
         fault.id, [at for name, at in scope.pods.items() if name in targets_of(fault)]
     )

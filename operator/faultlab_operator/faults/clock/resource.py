@@ -9,7 +9,7 @@ from faultlab_operator.resources.base import Column, Rule, ShownName, worded
 from faultlab_operator.resources.duration import PATTERN, Duration
 
 MIN_PPM: Final = 1000
-"""What is less cannot be told from noise by looking for some milliseconds."""
+"""A smaller drift cannot be distinguished from noise in a measurement of a few milliseconds."""
 MAX_PPM: Final = 1_000_000
 STANDS_STILL_PPM: Final = -1_000_000
 

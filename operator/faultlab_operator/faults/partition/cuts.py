@@ -1,4 +1,4 @@
-"""What a partition cuts: chosen from its spec, kept in its status, told to the nodes' agents. Pure."""
+"""Selects the edges that a partition cuts, stores them in its status and builds the injections. Pure."""
 
 import itertools
 from collections.abc import Mapping
@@ -47,7 +47,7 @@ def ends_of(partition: NetworkPartition) -> frozenset[str]:
 
 
 def injections(partition: NetworkPartition, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
-    """Whom the pods of each node do not hear.
+    """Builds each node's injection: the sources whose packets its pods drop.
 
     Pods that do not run have no place in it: they cannot hear anybody, and come in when they run again.
     """
@@ -73,7 +73,8 @@ def _bridge(scope: Scope, selection: Selection) -> str:
 
 
 def _shape(scope: Scope, selection: Selection) -> str:
-    """Who still hears whom. Of more than two groups none stands for the others: perhaps none can lead."""
+    """Describes which members can still reach each other. Of more than two groups none stands for the others:
+    perhaps none can lead."""
     cut = (CutEdge(edge.source, edge.target) for edge in selection.edges)
     groups = Reachability(scope.members, cut).groups() or ()
     if len(groups) <= 2:

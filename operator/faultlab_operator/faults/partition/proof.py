@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
 
 WAIT_MS = 300
-"""For datagrams that should arrive; on one machine they take less than one."""
+"""The timeout for datagrams that should arrive; on one machine they take under a millisecond."""
 
 
 class Way(NamedTuple):
@@ -41,16 +41,16 @@ class Round:
     """One round of probes."""
 
     leaking: tuple[Way, ...]
-    """Those that should be cut and let a datagram through."""
+    """The paths that should be cut but delivered a datagram."""
     silent: tuple[Way, ...]
-    """Those that should be open and lost theirs."""
+    """The paths that should be open but lost their datagram."""
 
     @property
     def holds(self) -> bool:
         return not self.leaking and not self.silent
 
     def describe(self) -> str:
-        """What is wrong, for a condition's message."""
+        """Describes the discrepancies for a condition's message."""
         said = []
         if self.leaking:
             said.append(f"not cut: {_shown(self.leaking)}")
@@ -108,7 +108,7 @@ async def probe(
 
 
 def _ways(edges: Collection[Edge], pods: Mapping[str, PodAt]) -> frozenset[Way]:
-    """Of the edges between pods that run, in each family that both ends have."""
+    """Returns a path for each edge between running pods and each address family that both ends have."""
     return frozenset(
         Way(edge, address)
         for edge in edges
@@ -144,7 +144,8 @@ def _check(sockets: Mapping[str, ProbeSocket], pods: Mapping[str, PodAt], wanted
 
 
 async def _close(agents: "Agents", pods: Mapping[str, PodAt], sockets: Mapping[str, ProbeSocket]) -> None:
-    """Of a round that came to nothing. Left open they would use up, within seconds, what a node allows."""
+    """Closes the probe sockets of a failed round. Left open they would use up, within seconds, what a node
+    allows."""
     by_node: dict[str, list[str]] = {}
     for name, socket in sockets.items():
         if not socket.error:

@@ -1,4 +1,4 @@
-"""Whom a partition cuts off from whom: a spec and the members as they are now in, a grudge out.
+"""Computes a partition's grudge from its spec and the current members.
 
 Pure. Where several members fit, the seed chooses, so that a run can be repeated. Raises Refusal for what
 can never be done and NotYet for what may be possible in a moment.
@@ -20,7 +20,7 @@ MIN_MEMBERS = 2
 
 @dataclass(frozen=True)
 class Selection:
-    """What will be cut."""
+    """The cut that was selected for a partition."""
 
     cut_off: tuple[str, ...]
     """Members on the cut-off side; empty for topologies that have none (majoritiesRing)."""
@@ -110,7 +110,7 @@ def _groups(topology: Topology, nodes: list[str]) -> tuple[tuple[str, ...], Grud
 def _smaller_side(
     nodes: Sequence[str], shuffled: Sequence[str], chosen: Sequence[str], size: int
 ) -> tuple[str, ...]:
-    """As the grudge fills it: the chosen first, then the others in the order given."""
+    """Fills the smaller side as the grudge does: the chosen nodes first, then the others in order."""
     side = [*chosen, *(name for name in shuffled if name not in chosen)][:size]
     return _ordered(nodes, side)
 

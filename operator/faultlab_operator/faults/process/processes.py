@@ -1,4 +1,4 @@
-"""Whom a ProcessFault hits, what the agents are told of it, and how it is seen."""
+"""Selects the targets of a ProcessFault, builds its injections and verifies their effect."""
 
 import random
 import signal
@@ -110,7 +110,7 @@ def _stays_away(fault: ProcessFault, now: datetime) -> bool:
 
 
 async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, stands: bool) -> Proof:
-    """By what the kernel shows of the processes. Raises AgentError."""
+    """Verifies the fault from the process states that the kernel reports. Raises AgentError."""
     at = {name: scope.pods[name] for name in fault.status.targets if name in scope.pods}
     states = await agents.states(fault.id, at.values())
     if not stands:

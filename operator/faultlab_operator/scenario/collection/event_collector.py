@@ -1,4 +1,4 @@
-"""What the members of a run's systems say, from the moment at which it is of this run into its record."""
+"""Collects the events that members report during a run into its record."""
 
 from collections.abc import Callable, Mapping
 from typing import Any, Final
@@ -24,7 +24,7 @@ class Listening:
         self.found: dict[Key, Mapping[str, Any]] = {}
         """The systems as they were last seen."""
         self.heard: dict[Key, set[str]] = {}
-        """Who has said anything, by system."""
+        """The members that have reported any event, by system."""
         self._services = services
         self._recorder = recorder
         self._unsubscribe: dict[Key, Callable[[], None]] = {}
@@ -63,7 +63,7 @@ class Listening:
             unsubscribe()
 
     def _subscribe(self, system: Key, scenario: Scenario, *, guest: bool) -> None:
-        """Of a guest's past nothing is of this run."""
+        """Subscribes to a system's events, leaving out the past of one that the scenario did not create."""
         began = scenario.status.started_at or rfc3339(self._services.clock.now())
         since_ns = wall_ns(began) if guest else 0
 

@@ -17,7 +17,7 @@ _ENDED: Final = ("Succeeded", "Failed")
 
 
 def seen_by(hub: LoadsHub, namespace: str, pods: tuple[str, ...]) -> dict[str, LoadStatus | None]:
-    """What each writer last said."""
+    """Returns each writer's latest status."""
     return {pod: hub.status(namespace, _name(pod)) for pod in pods}
 
 
@@ -85,5 +85,5 @@ class Writers:
 
 
 def _name(pod: str) -> str:
-    """At the hub, where no LoadTest can have it."""
+    """Returns the writer's name at the hub, which cannot collide with a LoadTest's."""
     return f"Pod/{pod}"

@@ -18,14 +18,14 @@ from faultlab.history.reading import read_events
 from faultlab_operator.common.times import NS_PER_MS, load_start_wall_ns, wall_ns
 
 ONE_KERNEL_NS: Final = 20 * NS_PER_MS
-"""By how much the boots of two processes' machines may seem to differ that are one: a process may be held up
-between its two looks at the clocks."""
+"""The tolerance for boot times computed on the same machine: a process may be delayed between its two clock
+readings."""
 WALL_CLOCKS_NS: Final = 20 * NS_PER_MS
-"""By how much the wall clocks of a cluster's machines may differ; NTP keeps them closer."""
+"""The tolerance between the wall clocks of a cluster's machines; NTP keeps them closer."""
 
 
 class Placed(NamedTuple):
-    """Where each history's 0 is, in wall-clock nanoseconds."""
+    """The origin of each history, in wall-clock nanoseconds."""
 
     starts_ns: Mapping[str, int]
     uncertainty_ns: int
@@ -37,7 +37,7 @@ class Placed(NamedTuple):
 
 
 def placed(statuses: Mapping[str, LoadStatus]) -> Placed:
-    """By what each writer says of its clocks; there must be one at least."""
+    """Aligns the histories by their writers' clock readings; needs at least one writer."""
     boots_ns = [wall_ns(each.wall_time) - each.monotonic_ns for each in statuses.values()]
     if max(boots_ns) - min(boots_ns) > ONE_KERNEL_NS:
         return Placed({name: load_start_wall_ns(each) for name, each in statuses.items()}, WALL_CLOCKS_NS)

@@ -18,7 +18,7 @@ from faultlab_operator.scenario.spec_patches import changes_of
 from faultlab_operator.scenario.world import FaultSeen, Observation
 
 SLOW_TO_START: Final = timedelta(seconds=8)
-"""Who waits longer for a system wants to know what for."""
+"""After this long, the run reports why it is still waiting for a system."""
 
 
 def tell(

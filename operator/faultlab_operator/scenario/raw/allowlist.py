@@ -1,4 +1,4 @@
-"""What plain Kubernetes manifests in a scenario may say. Pure.
+"""The allowlist of fields for raw Kubernetes manifests in a scenario. Pure.
 
 The operator creates them with its own rights, which whoever may write a Scenario need not have. So the list
 is of what is allowed: a field that Kubernetes will have one day is refused until somebody has thought about
@@ -9,14 +9,14 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
 MOST_REPLICAS: Final = 9
-"""As many as a fault can name."""
+"""The most members that a fault can name."""
 
 Shape = dict[str, Any]
-"""By field what may stand below: ANY, another shape, a list of one, or a check of the value."""
+"""The allowed content of each field: ANY, a nested shape, a list of one, or a check of the value."""
 
 ANY: Final = None
 Check = Callable[[Any], str]
-"""What to write instead of the value; empty if it may stay."""
+"""Returns advice on what to write instead of the value; empty if it is allowed."""
 
 
 def one_of(*values: Any) -> Check:
@@ -169,7 +169,7 @@ ADVICE: Final[dict[str, str]] = {
     "hostPath": "it is the node's: write emptyDir: {}",
     "serviceAccountName": "its rights need not be the writer's",
 }
-"""By the last part of a field, why it is not allowed, or what to write."""
+"""The explanation or alternative for a refused field, by the last part of its path."""
 
 
 def refused_fields(spec: Mapping[str, Any], shape: Shape, path: str = "spec") -> Iterator[str]:

@@ -99,7 +99,7 @@ def _of_labels(system: SystemManifest) -> Iterator[str]:
 
 
 def _of_configs(system: SystemManifest, configs: set[str]) -> Iterator[str]:
-    """Only ConfigMaps of the scenario may be read: others are not shown to everybody who may write one."""
+    """Refuses ConfigMaps from outside the scenario: its author may not be allowed to read them."""
     if system.kind not in WITH_PODS:
         return
     named = {
@@ -123,7 +123,7 @@ def _mappings(value: Any, key: str = "") -> Iterator[tuple[str, Mapping[str, Any
 
 
 def not_rolled_out(obj: Mapping[str, Any]) -> str:
-    """What is still missing, as `kubectl rollout status` sees it; empty once it is up."""
+    """Describes what the rollout still lacks, like `kubectl rollout status`; empty once it is done."""
     kind = obj["kind"]
     if kind not in WITH_PODS:
         return ""
@@ -137,7 +137,7 @@ def not_rolled_out(obj: Mapping[str, Any]) -> str:
 
 
 def why_not_ready(pods: Sequence[Mapping[str, Any]]) -> str:
-    """What a node or the scheduler says of the first pod that does not come up; empty if nothing."""
+    """Returns the node's or scheduler's message about the first pod that fails to start, if any."""
     return next((said for pod in pods if (said := _complaint(pod))), "")
 
 

@@ -25,12 +25,12 @@ def _selects(manifest: Mapping[str, Any], obj: Mapping[str, Any]) -> bool:
 
 
 def _members(manifest: Mapping[str, Any]) -> tuple[str, ...]:
-    """Those that were found: a manifest alone does not tell."""
+    """Returns the members from the status, because the spec does not name them."""
     return tuple(member["name"] for member in (manifest.get("status") or {}).get("members") or ())
 
 
 def _doors(system: ExistingSystem) -> tuple[PeerAddress, ...]:
-    """By address: not every pod has a name that others can look up."""
+    """Returns the endpoints by IP address, because not every pod has a DNS name."""
     port = system.spec.client_port
     return tuple(
         PeerAddress(member.name, member.address, client_port=port)

@@ -32,7 +32,7 @@ _REFUSALS: Final = {
         "another user into that Secret",
     ),
 }
-"""By a part of the server's error: a reason, and what the server does and what to write."""
+"""Maps a fragment of the server's error to a reason and a message with advice."""
 
 
 class Etcd:
@@ -101,7 +101,7 @@ class Etcd:
 
 
 def read(at: str, answer: dict[str, Any]) -> Seen:
-    """From the answer to `maintenance/status`. `at` names the server in messages. Raises Unsuitable."""
+    """Parses the response to `maintenance/status`. `at` names the server in messages. Raises Unsuitable."""
     try:
         own, leader = answer["header"]["member_id"], answer.get("leader", "0")
         leads = own == leader
@@ -119,7 +119,7 @@ def read(at: str, answer: dict[str, Any]) -> Seen:
 
 
 async def beginning(response: aiohttp.ClientResponse, longest: int) -> bytes:
-    """At most so many bytes of a body, from whomever it comes."""
+    """Reads at most `longest` bytes of an untrusted response body."""
     raw = b""
     while len(raw) < longest and (chunk := await response.content.read(longest - len(raw))):
         raw += chunk

@@ -29,7 +29,7 @@ class Looks:
         self.spec = spec
         self.guests: Mapping[str, Guest] = {}
         self.refusals: dict[str, Unsuitable] = {}
-        """By name, of members that answered last that they do not tell: a password has changed."""
+        """The members that refused the last poll, for example after a password change, by name."""
         self._http = http
         self._login = login
         self._etcd = Etcd(http, spec.client_port, login)
@@ -52,7 +52,7 @@ class Looks:
             raise Unsuitable("NoAnswer", self._nobody(guest, error)) from error
 
     async def look(self, name: str, address: str) -> MemberStatus:
-        """What the member is now. Raises MemberUnreachable, OSError."""
+        """Polls the member's current status. Raises MemberUnreachable, OSError."""
         refusal = None
         try:
             seen = await self._ask(name, address)

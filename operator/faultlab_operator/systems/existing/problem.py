@@ -1,4 +1,4 @@
-"""What keeps the lab from working with a system that it did not make."""
+"""The error for an external system that the lab cannot work with."""
 
 from faultlab_operator.errors import MemberUnreachable
 

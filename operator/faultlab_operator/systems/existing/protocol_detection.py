@@ -1,4 +1,4 @@
-"""What is behind a port, found by asking in a few ways that no server takes amiss.
+"""Detects the protocol behind a port with a few harmless requests.
 
 An HTTP request makes Redis write of an attack into its log, so it is greeted in its own way first.
 """

@@ -32,12 +32,12 @@ UNSETTLED_S: Final = 1.0
 """Until the next look while something is to be awaited or put right; changes of pods wake sooner."""
 SETTLED_S: Final = 10.0
 SOURCES: Final = ("Pod", "StatefulSet")
-"""Whose objects tell who the members are."""
+"""The kinds from which members are discovered."""
 
 
 @dataclass
 class _Known:
-    """What is kept of one resource between two looks at it."""
+    """The state kept for one resource between reconciliations."""
 
     what: tuple[str, int, Login | None]
     """Its uid, its generation and the login: with others the members are other ones."""
@@ -54,11 +54,11 @@ class ExistingSystemReconciler:
         self._known: dict[Key, _Known] = {}
 
     async def run(self) -> None:
-        """See `SystemReconciler`: there is nothing to do in the background."""
+        """Does nothing: this reconciler has no background work."""
         await asyncio.Event().wait()
 
     async def reconcile(self, key: Key) -> float | None:
-        """See `Reconciler`."""
+        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         obj = self._services.cache.get(*key)
         if obj is None or is_going(obj):
             self._forget(key)
@@ -101,8 +101,7 @@ class ExistingSystemReconciler:
         return observed(system, guests, services.members.statuses(key), problems, self._services.clock.now())
 
     async def _know(self, key: Key, system: ExistingSystem, login: Login | None) -> _Known:
-        """What is known of the resource, and its pods in the cache: what they were before it was there, no
-        watch tells again."""
+        """Returns the resource's state and caches its pods, since no watch reports earlier pods again."""
         metadata, cache = system.metadata, self._services.cache
         known = self._known.get(key)
         what = (metadata.uid, metadata.generation, login)
@@ -131,7 +130,7 @@ class ExistingSystemReconciler:
         return problems
 
     async def _login(self, system: ExistingSystem) -> Login | None:
-        """From the Secret, read anew each time. Raises Unsuitable."""
+        """Reads the credentials from the Secret, without caching them. Raises Unsuitable."""
         if system.spec.credentials is None:
             return None
         namespace, name = system.metadata.namespace, system.spec.credentials.secret_name

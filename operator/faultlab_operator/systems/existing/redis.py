@@ -36,7 +36,7 @@ _REFUSALS: Final = {
         "`requirepass` into its configuration",
     ),
 }
-"""By how the server's error begins: a reason, and what the server does and what to write."""
+"""Maps the prefix of the server's error to a reason and a message with advice."""
 
 _MODES: Final = {
     "sentinel": "is a Sentinel, which holds no data: write the Redis servers' port in spec.port, usually "
@@ -65,7 +65,7 @@ async def look(name: str, address: str, port: int, login: Login | None) -> Seen:
 
 
 def read(at: str, ping: str, info: str) -> Seen:
-    """From the replies. `at` names the server in messages. Raises Unsuitable."""
+    """Parses the replies to PING and INFO. `at` names the server in messages. Raises Unsuitable."""
     fields = dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
     # Valkey has its own names for mode and version; its redis_version is only what it is compatible with.
     mode = fields.get("server_mode") or fields.get("redis_mode", "standalone")

@@ -22,10 +22,10 @@ from faultlab_operator.resources.containers import SecretName
 Speaks = Literal["redis", "etcd"]
 
 PORTS: Final[dict[Speaks, int]] = {"redis": 6379, "etcd": 2379}
-"""Where clients reach a server whose manifest names no port."""
+"""The default client port of each protocol."""
 
 MOST_MEMBERS: Final = 9
-"""As many as a fault can name."""
+"""The most members that a fault can name."""
 
 LabelKey = Annotated[str, Field(min_length=1, max_length=317)]
 LabelValue = Annotated[
@@ -105,7 +105,7 @@ class ExistingSystemSpec(Model):
 
     @property
     def client_port(self) -> int:
-        """Where clients reach each member."""
+        """The port at which clients reach each member."""
         return self.port or PORTS[self.speaks]
 
 

@@ -7,7 +7,7 @@ LONGEST_REPLY: Final = 64 * 1024
 
 
 class Strange(Exception):
-    """What came is no reply of a Redis server; `args[0]` is how it begins, empty if nothing came."""
+    """The response is not a Redis reply; `args[0]` is its beginning, empty if nothing arrived."""
 
 
 async def ask(address: str, port: int, *commands: tuple[str, ...]) -> list[str]:

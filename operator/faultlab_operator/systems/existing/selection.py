@@ -18,7 +18,7 @@ Maker = Mapping[str, Any]
 
 NOTHING_SELECTED: Final = "NothingSelected"
 LONGEST_NAME: Final = 63
-"""Of a pod that a fault can name."""
+"""The longest pod name that a fault can refer to."""
 
 
 class Guest(NamedTuple):
@@ -31,9 +31,9 @@ class Guest(NamedTuple):
     started_at: str = ""
     """When the container that serves clients started; empty if it does not run."""
     ready: bool = False
-    """What its own probes say."""
+    """The result of the pod's own readiness probes."""
     ports: tuple[str, ...] = ()
-    """What its containers say that they listen on, `2379 (client)`."""
+    """The ports that its containers declare, such as `2379 (client)`."""
 
 
 def selects(selector: PodSelector, labels: Mapping[str, str]) -> bool:
@@ -54,7 +54,7 @@ def selects(selector: PodSelector, labels: Mapping[str, str]) -> bool:
 
 
 def in_words(selector: PodSelector) -> str:
-    """As `kubectl get pods -l` takes it."""
+    """Formats the selector for `kubectl -l`."""
     words = [f"{key}={value}" for key, value in selector.match_labels.items()]
     for wanted in selector.match_expressions:
         among = f"({','.join(wanted.values)})"

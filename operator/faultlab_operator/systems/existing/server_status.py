@@ -1,4 +1,4 @@
-"""What a server says of itself, before members' names are put to it."""
+"""The status that a server reports, before it is mapped to member names."""
 
 from typing import NamedTuple
 
@@ -17,8 +17,7 @@ class Seen(NamedTuple):
     role: str
     leads: bool
     group: str
-    """By which those that follow the same leader are known, and the leader itself with them; empty where this
-    one follows nobody."""
+    """An identifier shared by a leader and its followers; empty if this server follows nobody."""
     ready: bool
     applied_index: int | None = None
     term: int | None = None

@@ -15,11 +15,11 @@ from faultlab_operator.systems.existing.selection import NOTHING_SELECTED, Guest
 
 ACCEPTED: Final = "Accepted"
 PATIENCE: Final = timedelta(seconds=3)
-"""What is so new and not as it should be need not be wrong."""
+"""The grace period before a problem with something new counts as an error."""
 
 
 def refused(system: ExistingSystem, problem: Unsuitable, now: datetime) -> ExistingSystemStatus:
-    """Where there are no members that the lab may touch."""
+    """Builds the status of a system that has no members the lab may touch."""
     because = (problem.reason, str(problem))
     # What was applied together with its pods is a moment earlier than these.
     early = problem.reason == NOTHING_SELECTED and _is_new(system.metadata.creation_timestamp, now)
@@ -37,7 +37,7 @@ def observed(
     problems: Mapping[str, Unsuitable],
     now: datetime,
 ) -> ExistingSystemStatus:
-    """With the members as they are; `problems` are those of members that are not followed yet."""
+    """Builds the status from the members; `problems` belong to those that are not followed yet."""
     members = [_member(guest, views.get(guest.name)) for guest in guests]
     leader = who_leads(views)
     terms = {member.name: member.term for member in members if member.term is not None}
@@ -60,7 +60,7 @@ def observed(
 
 
 def news(before: ExistingSystemStatus, after: ExistingSystemStatus) -> list[Announcement]:
-    """What is worth an Event: what is wrong, that it is not any more, and who leads now."""
+    """Returns the Events for a status change: a problem, its recovery, or a new leader."""
     found = []
     old, new = _condition(before), _condition(after)
     if new is not None and (old is None or (old.status, old.message) != (new.status, new.message)):
@@ -81,7 +81,7 @@ def _condition(status: ExistingSystemStatus) -> Condition | None:
 def _accepted(
     system: ExistingSystem, guests: Sequence[Guest], problems: Mapping[str, Unsuitable], now: datetime
 ) -> tuple[bool | None, str, str]:
-    """What is wrong with a pod that its own probes hold to be well is for people to put right."""
+    """Computes the Accepted condition; a problem with a pod that passes its probes needs the user."""
     well = {guest.name for guest in guests if guest.ready and not _is_new(guest.started_at, now)}
     for name in sorted(problems, key=lambda name: name not in well):
         return False if name in well else None, problems[name].reason, str(problems[name])

@@ -37,7 +37,7 @@ def _places(manifest: Mapping[str, Any]) -> Mapping[str, Place]:
 
 
 def _histories(manifest: Mapping[str, Any]) -> tuple[str, ...]:
-    """Of all clients."""
+    """Returns all client pods, since each writes a history."""
     name = manifest["metadata"]["name"]
     return tuple(pod for backend in _spec(manifest).backends for pod in locker_names(name, backend).values())
 

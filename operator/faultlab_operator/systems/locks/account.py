@@ -1,4 +1,4 @@
-"""What happened to each lock of a comparison, for people who know none of them. Pure.
+"""Explains what happened to each lock of a comparison, for newcomers. Pure.
 
 Everything is told from the run's own record: the clients' history, and what the guard saw.
 """
@@ -37,7 +37,7 @@ EXPECTED: Final = {
     "staleWritesRefused": "late writes are refused",
     "mutualExclusion": "one holder at a time",
 }
-"""In words, the most telling first: it is what the reason is given for."""
+"""Descriptions of the expectations, most significant first; the reason is given for the first."""
 PREVENTED: Final = {
     "mutualExclusionViolated": "a second holder is prevented",
     "staleWriteAccepted": "a late write is prevented",
@@ -69,7 +69,7 @@ HEADS: Final = (
     "fairness (1 is best)",
     "woken per release",
 )
-"""Of the table for clients that become more and more."""
+"""The column headings of the table for a growing number of clients."""
 _STEPS: Final = (
     "More and more clients competed for each lock in turn. Fairness is one if all got it equally often, and "
     "near zero if a single client nearly always got it. Woken per release is how many waiting clients "
@@ -137,7 +137,8 @@ def losses_heard_late(run: SystemRun) -> tuple[float | None, str]:
 
 
 def _expected(expect: Sequence[Mapping[str, str]], lock: str, events: Sequence[RunEvent]) -> tuple[str, str]:
-    """What the scenario expects of this lock, and why. A changed setting may have prevented an anomaly."""
+    """Describes the scenario's expectation for this lock, and the reason for it. A changed setting may have
+    prevented an anomaly."""
     came = {
         "mutualExclusionViolated": mutual_exclusion(events)[1] is not None,
         "staleWriteAccepted": stale_writes_refused(events)[1] is not None,
@@ -158,7 +159,7 @@ def _expected(expect: Sequence[Mapping[str, str]], lock: str, events: Sequence[R
 
 
 def _asked(expect: Sequence[Mapping[str, str]], lock: str) -> list[str]:
-    """What the scenario expects of this lock; in any case that it has one holder, unless two are expected."""
+    """Returns the expectations for this lock, including mutual exclusion unless a violation is expected."""
     own = [entry for entry in expect if entry.get("of") in (None, lock)]
     names = {entry.get("check") or entry.get("anomaly") for entry in own}
     if "mutualExclusionViolated" not in names:
@@ -182,8 +183,8 @@ def _happened(holds: Mapping[str, Hold], waits: Sequence[Wait], events: Sequence
 
 
 def _pace(operations: Sequence[Operation], clients: int, during: tuple[int, int]) -> str:
-    """Where nothing is broken, this is what is left to compare. Of clients that do the same: the holder may
-    not."""
+    """Describes the lock's throughput, which is what remains to compare when nothing broke. Of clients that
+    do the same: the holder may not."""
     alike = [op for op in operations if str(op.last_member).endswith(f"-{CLIENTS}")]
     pace = pace_of(alike, clients, during)
     if pace is None:

@@ -1,5 +1,4 @@
-"""What a lock promises, held against what the guard of its critical section saw, and then against what the
-clients wrote down themselves. Pure.
+"""Checks a lock's invariants against the events of its critical section and the clients' histories. Pure.
 
 The guard takes no hold for longer than its client does, so two that it sees inside at once have the lock at
 once in the clients' history as well. The other way round there may be a hair between them: two had the lock
@@ -118,7 +117,7 @@ def late_writes_refused(history: Sequence[Event], _judge: Judge) -> CheckRecord:
 
 
 class Writes:
-    """To what one lock protects, and who had entered by then."""
+    """The writes to the data that one lock protects, and the holders that had entered by then."""
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         """`operations`: what was done at the guard."""
@@ -152,5 +151,5 @@ class Writes:
 
 
 def _is_taken(write: Operation) -> bool:
-    """By the register that compares tokens."""
+    """Whether the register that compares fencing tokens accepted the write."""
     return isinstance(write.result, list) and bool(write.result[-1])

@@ -102,7 +102,7 @@ def _lockers(comparison: LockComparison, backend: Backend, role: str, pod: str) 
 
 
 def _guard(comparison: LockComparison, image: str) -> list[Object]:
-    """As the member of a small protocol, alone in its group."""
+    """Builds the guard's children, as a group with a single member."""
     metadata, kind, labels = comparison.metadata, comparison.kind_name, labels_of(comparison, GUARD)
     name, pod = f"{metadata.name}-{GUARD}", guard_name(metadata.name)
     member = GroupMember(pod, host(comparison, pod), role=GUARD)

@@ -1,4 +1,4 @@
-"""What a lock protects, as it was in the end, held against what the clients were told of their writes. Pure.
+"""Checks the final data under a lock against the outcomes of the clients' writes. Pure.
 
 The guard is a witness like any other: that it says of each write whether it was taken proves little if it
 keeps something else.

@@ -1,4 +1,4 @@
-"""What a comparison's guard has seen go wrong, as Kubernetes Events on the comparison."""
+"""Posts the violations that a comparison's guard reports as Kubernetes Events."""
 
 from typing import Final
 

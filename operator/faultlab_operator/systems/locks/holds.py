@@ -1,4 +1,4 @@
-"""Who held a lock when, and who waited for it, from the clients' history. Pure.
+"""Derives the holds of a lock, and the waits for it, from the clients' history. Pure.
 
 Times are nanoseconds on the history's clock as the clients recorded them, without the clocks' uncertainty.
 """
@@ -29,7 +29,7 @@ class Hold(NamedTuple):
 
 
 class Wait(NamedTuple):
-    """From a client's first request, through all its retries, until it got the lock or stopped asking."""
+    """The time from a client's first request, through all retries, until it got the lock or gave up."""
 
     pod: str
     from_ns: int

@@ -114,7 +114,8 @@ def _meanwhile(wait: Wait, holds: Mapping[str, Hold]) -> str:
 
 
 def _lease_end(hold: Hold, event: RunEvent, evidence: Evidence | None) -> int | None:
-    """Without the guard's evidence the end is known only if the lease ran out before the release."""
+    """Returns when the lease ended. Without the guard's evidence, this is known only if it expired before the
+    release."""
     if evidence is not None and evidence.lease_left_ms is not None and event.time_ns is not None:
         return event.time_ns + evidence.lease_left_ms * 1_000_000
     return hold.until_ns if hold.expired else None

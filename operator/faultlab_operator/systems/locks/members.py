@@ -1,4 +1,4 @@
-"""Who belongs to a comparison, and where each is found. Pure.
+"""The names and addresses of a comparison's members. Pure.
 
 All pods are members, so that faults can name them: the servers of each backend, its clients, the client that
 is to suffer, and the guard of what the locks protect.
@@ -47,7 +47,7 @@ def host(comparison: LockComparison, pod: str) -> str:
 
 
 def url(comparison: LockComparison, backend: Backend) -> str:
-    """Where the lock is, as `faultlab.locks` has it."""
+    """Returns the lock's URL in the format of `faultlab.locks`."""
     port = PORTS[backend.type]
     servers = server_names(comparison.metadata.name, backend)
     options = "?restarts=delayed" if backend.restarts == "delayed" else ""

@@ -36,15 +36,15 @@ class LockComparisonReconciler:
     def __init__(self, services: Services) -> None:
         self._services = services
         self._applied: dict[tuple[str, str], float] = {}
-        """By the comparison's uid and what: when."""
+        """The time of the last apply, by the comparison's uid and what was applied."""
         self._news = LockNews(services)
 
     async def run(self) -> None:
-        """See `SystemReconciler`: there is nothing to do in the background."""
+        """Does nothing: this reconciler has no background work."""
         await asyncio.Event().wait()
 
     async def reconcile(self, key: Key) -> float | None:
-        """See `Reconciler`."""
+        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         services = self._services
         obj = services.cache.get(*key)
         if obj is None or is_going(obj):

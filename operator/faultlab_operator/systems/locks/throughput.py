@@ -13,16 +13,16 @@ WHOLE: Final = 0.9
 """The part of a step for which somebody has to be at work in it."""
 
 Window = tuple[int, int]
-"""From when to when, in nanoseconds on the history's clock."""
+"""A start and an end, in nanoseconds on the history's clock."""
 
 
 class Pace(NamedTuple):
-    """Of one lock in one run."""
+    """The throughput and latency of one lock in one run."""
 
     holds_per_second: float
     acquire_p50_ms: float
     acquire_p99_ms: float
-    """From when a client first asks until it has the lock, however often it gives up in between."""
+    """The 99th percentile of the time from a client's first request to the grant, including retries."""
     fairness: float
     """Jain's index of the clients' holds: 1 if all had as many, 1/clients if one had all."""
     wakes_per_release: float
@@ -30,8 +30,8 @@ class Pace(NamedTuple):
 
 
 def at_work_together(operations: Sequence[Operation], locks: Sequence[str]) -> tuple[int, int]:
-    """From when to when, in nanoseconds, clients of all locks were at work. Whoever begins first has the
-    machine to itself for a while. Where they have no time in common the span is empty."""
+    """Returns the window, in nanoseconds, in which the clients of all locks were active. Whoever begins first
+    has the machine to itself for a while. Where they have no time in common the span is empty."""
     spans = [[op for op in operations if op.key == lock] for lock in locks]
     if not all(spans):
         return 0, 0

@@ -1,4 +1,4 @@
-"""Who holds which lock, for the lab's page. Pure."""
+"""Shows the holder of each lock on the lab's page. Pure."""
 
 from collections.abc import Mapping
 
@@ -8,8 +8,9 @@ from faultlab.contract.run import MemberView
 
 
 def holds(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Holds, ...]:
-    """As the guard sees it. Clients are polled one by one, so their answers can show two holders where a lock
-    merely changed hands, and a paused client's last answer outlives its lease."""
+    """Returns the current holds that the guard reports. Clients are polled one by one, so their answers can
+    show two holders where a lock merely changed hands, and a paused client's last answer outlives its
+    lease."""
     found = [
         Hold(lock, *owner_of(name), token)
         for view in views.values()

@@ -1,4 +1,4 @@
-"""What the operator tells members to do: POSTs to the admin port, with proof of the cluster's key."""
+"""Sends commands to members: POSTs to the admin port, authenticated with the cluster's key."""
 
 from typing import Final
 
@@ -29,7 +29,7 @@ def patience_s(election_timeout_s: float) -> float:
 
 
 class _Refusal(msgspec.Struct):
-    """What a member may say beside a status that is no success."""
+    """The optional body of a member's error response."""
 
     error: str = ""
     leader: str | None = None

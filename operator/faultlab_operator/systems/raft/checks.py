@@ -1,4 +1,4 @@
-"""What Raft promises at all times, held against the members' own events (Raft paper, figure 3).
+"""Checks Raft's invariants against the members' events (Raft paper, figure 3).
 
 - Election safety: at most one leader is elected in a term.
 - Log matching, as far as it was applied (state machine safety): no two members applied different

@@ -31,7 +31,7 @@ STOPS_WITHIN_S: Final = 4
 """A member ends so long after it has handed the leadership over, which takes an election timeout at most."""
 CLIENTS_FOLDER: Final = "/etc/faultlab/clients"
 USERS: Final = "users.json"
-"""In the Secret that `clientAuth` names."""
+"""The key in the Secret that `clientAuth` names."""
 DEFAULT_LOG_BYTES: Final = 64 * 2**20
 LOG_SHARE: Final = 8
 """Between two snapshots the log grows by at most this part of the volume: where they are late it gets four
@@ -40,14 +40,14 @@ times as long before writes are refused. The other half is for two snapshots and
 
 @dataclass(frozen=True, slots=True)
 class Membership:
-    """Who is a member, as the children say it; nobody is restarted because it changes."""
+    """The membership that is rendered into the children; changing it restarts no member."""
 
     members: tuple[PeerAddress, ...]
-    """With the ids of those that joined later."""
+    """The members' addresses, with ids for those that joined later."""
     initial_state: Literal["new", "existing"]
     pods: int
     spare: int
-    """So many pods may be evicted at a time without costing a majority."""
+    """The number of pods that can be evicted at once without losing the majority."""
 
 
 def founding(cluster: RaftCluster, replicas: int) -> Membership:
@@ -100,7 +100,7 @@ def raft_config(cluster: RaftCluster, membership: Membership) -> RaftConfig:
 
 
 def snapshot_log_bytes(cluster: RaftCluster) -> int:
-    """As the spec says, else what fits into the volume."""
+    """Returns the spec's log size for snapshots, or else one that fits the volume."""
     wanted = cluster.spec.snapshot.log_size
     if wanted is not None:
         return int(quantity(wanted))
@@ -140,7 +140,7 @@ def raft_children(cluster: RaftCluster, image: str, membership: Membership | Non
 
 
 def template_hash(cluster: RaftCluster, pod_spec: Object) -> str:
-    """Of everything that a member is restarted for: all but who the members are."""
+    """Hashes everything whose change restarts a member, which excludes the membership."""
     return digest(raft_config(cluster, Membership((), "new", 0, 0)), pod_spec)
 
 
@@ -191,7 +191,7 @@ def _pod_spec(cluster: RaftCluster, image: str) -> Object:
 
 
 def _files(cluster: RaftCluster) -> list[tuple[str, str, Object]]:
-    """What a member reads and never writes: volume, path, source."""
+    """Returns a member's read-only mounts as (volume, path, source)."""
     auth = cluster.spec.client_auth
     found = member_files(cluster.metadata.name)
     if auth is not None:
@@ -200,7 +200,7 @@ def _files(cluster: RaftCluster) -> list[tuple[str, str, Object]]:
 
 
 def _budget(cluster: RaftCluster, spare: int) -> Object:
-    """As many members may be evicted as a majority can spare; of a single one, none."""
+    """Builds a PodDisruptionBudget that preserves the majority; a single member is never evicted."""
     return {
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",

@@ -51,14 +51,14 @@ class RaftClusterReconciler:
         self._roller = Roller(services, self._keys)
         self._children = ChildrenKeeper(services)
         self._uids: dict[Key, str] = {}
-        """Of the clusters that were looked at last under their names."""
+        """The uid of the cluster that was last reconciled under each name."""
 
     async def run(self) -> None:
-        """See `SystemReconciler`: posts what the members' elections brought."""
+        """Posts the results of the members' elections in the background."""
         await self._announcer.run()
 
     async def reconcile(self, key: Key) -> float | None:
-        """See `Reconciler`."""
+        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         services = self._services
         obj = services.cache.get(*key)
         uid = None if obj is None or is_going(obj) else obj["metadata"].get("uid")
@@ -137,8 +137,8 @@ class RaftClusterReconciler:
         return REAPPLY_S if settled and all(member.ready for member in members) else UNSETTLED_S
 
     async def _note_beginning(self, key: Key, cluster: RaftCluster) -> None:
-        """With how many members the cluster begins, written down before any of them can start: a spec that
-        changes before all have started must not have them begin as different clusters."""
+        """Records the initial size before any member can start, so that an early change of the spec cannot
+        make them bootstrap different clusters."""
         if cluster.status.initial_replicas is not None:
             return
         there = self._pods_wanted_now(cluster)

@@ -35,7 +35,7 @@ class Member:
     made_at: str = ""
     """When the pod was made, RFC 3339; empty without one."""
     template: str = ""
-    """What its pod was made from."""
+    """The template from which its pod was created."""
     stale: bool = False
     """That is not the wanted template."""
     runs: bool = False
@@ -79,14 +79,14 @@ def next_to_restart(members: Sequence[Member], leader: str | None) -> Member | N
 
 
 def successor(members: Sequence[Member], leader: Member, priorities: Mapping[str, int]) -> Member | None:
-    """Who is to lead while the leader is restarted: the one of highest priority among those that are well
-    and need no restart themselves; None if there is nobody, as where the leader is not the last one."""
+    """Picks the leader's successor: the healthy, updated member with the highest priority. Returns None if
+    there is none, as when the leader is not the last to restart."""
     able = [member for member in members if member != leader and not member.stale and not member.problem]
     return max(able, key=lambda member: priorities.get(member.name, 0), default=None)
 
 
 def awaited(members: Sequence[Member]) -> Member | None:
-    """Whom a rollout waits for: one that does not start before one that is only slow."""
+    """Returns the member that a rollout waits for, preferring a failing one to a slow one."""
     amiss = [member for member in members if member.problem]
     return next((member for member in amiss if member.trouble), amiss[0] if amiss else None)
 

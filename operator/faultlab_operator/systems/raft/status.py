@@ -66,7 +66,7 @@ def cluster_status(
 
 
 def _with_part(member: MemberStatus, configuration: ConfigurationStatus | None) -> MemberStatus:
-    """With its place in the configuration."""
+    """Adds the member's place in the configuration to its status."""
     if configuration is None:
         return member
     part = "none"
@@ -83,7 +83,7 @@ def is_rolled_out(status: RaftClusterStatus) -> bool:
 
 
 def rollout_news(before: RaftClusterStatus, after: RaftClusterStatus) -> Announcement | None:
-    """What is worth an Event: a rollout began, is held up, or is done. A first start is no rollout."""
+    """Returns an Event if a rollout began, stalled or finished. A first start is no rollout."""
     old, new = (_condition(status.conditions, "RolledOut") for status in (before, after))
     if old is None or new is None or (old.status, old.reason) == (new.status, new.reason):
         return None

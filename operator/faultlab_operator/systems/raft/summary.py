@@ -1,4 +1,4 @@
-"""From members' views to a RaftCluster's status: a pure function."""
+"""A pure function that summarises the members' views for a RaftCluster's status."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -10,13 +10,13 @@ from faultlab_operator.systems.raft.resource import MemberStatus
 
 
 class Summary(NamedTuple):
-    """What all members together say."""
+    """The combined status of all members."""
 
     members: tuple[MemberStatus, ...]
     ready: int
     leader: str | None
-    """Who leads in the highest term in which a member says that it leads. A leader that was cut off
-    may not know yet that a later term has another."""
+    """The member that claims leadership in the highest term. A leader that was cut off may not know yet that
+    a later term has another."""
     term: int | None
     """That leader's term; without one, the highest term that a member knows."""
     agreed: bool
@@ -38,7 +38,7 @@ class Summary(NamedTuple):
 
 
 def summarise(views: Mapping[str, MemberView]) -> Summary:
-    """What the members' last statuses amount to; an unreachable member's is not believed."""
+    """Summarises the members' latest statuses, ignoring those of unreachable members."""
     terms = {status.member: status.term for status in answering(views)}
     leader = who_leads(views)
     term = terms[leader] if leader is not None else max(terms.values(), default=None)

@@ -1,4 +1,4 @@
-"""What of a spec its CRD cannot tell is wrong, in words that say what to write instead."""
+"""Validates the parts of a spec that its CRD cannot, and advises what to write instead."""
 
 from typing import Final
 
@@ -15,7 +15,7 @@ SMALLEST_UNCOMMITTED: Final = 8 * 2**20
 
 
 def cluster_problem(cluster: RaftCluster) -> str | None:
-    """What is wrong with the spec, or None."""
+    """Returns the problem with the spec, or None."""
     spec = cluster.spec
     if quantity(spec.storage.size) < SMALLEST_STORAGE:
         return (

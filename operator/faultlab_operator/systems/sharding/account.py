@@ -17,7 +17,7 @@ from faultlab_operator.systems.sharding.heat import (
 from faultlab_operator.systems.sharding.story import story
 
 SHOWN_SHARDS: Final = 12
-"""Those with most load before or after; all others are alike."""
+"""The number of shards shown: the busiest before or after, since the others are alike."""
 
 
 def account(run: SystemRun) -> Account:

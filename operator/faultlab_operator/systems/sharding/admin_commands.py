@@ -1,4 +1,4 @@
-"""What the operator tells the node that leads a store's directory."""
+"""Sends commands to the node that leads a store's directory."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""What a ShardedStore promises at all times, held against its nodes' own events: no place is owned twice.
+"""Checks a ShardedStore's invariant against its nodes' events: no key range has two owners.
 
 A place passes from one group of nodes to another in a fixed order: the one says `Gave`, then the other says
 `Took`. Who leads a group says so when it applies that entry of the group's log: late or again, where it has
@@ -55,13 +55,14 @@ class _Tenure(NamedTuple):
 
 
 class _Lives:
-    """Who led which group, and was heard until when."""
+    """Tracks which node led each group, and when it last reported."""
 
     def __init__(self, events: Sequence[RunEvent]) -> None:
         self._heard = {event.incarnation: event.wall_time for event in events}
         self._latest_life = {event.subject: event.incarnation for event in events}
         self._sampled: dict[str, list[str]] = {}
-        """By node: when the directory's leader knew its load, which it forgets within STALE pictures."""
+        """The times at which the directory's leader knew each node's load; it forgets within STALE
+        samples."""
         for event in events:
             if event.type == "LoadSeen" and event.detail:
                 for node in _decode_picture(event.detail).nodes:
@@ -102,7 +103,7 @@ def single_owner(events: Sequence[RunEvent]) -> tuple[int, Finding | None]:
 
 
 def _handovers(events: Sequence[RunEvent]) -> list[_Told]:
-    """In the order of their times; what was told again is left out."""
+    """Returns the handovers in time order, without duplicates."""
     leads: dict[tuple[str | None, str | None], RunEvent] = {}
     told: dict[tuple[Any, ...], _Told] = {}
     for event in events:
@@ -122,7 +123,7 @@ def _is_before(one: RunEvent, other: RunEvent) -> bool:
 
 
 def _by_place(told: Sequence[_Told]) -> Iterator[list[_Told]]:
-    """What was told of each place, once for all places of which the same was told."""
+    """Yields the reports about each key range, once for all ranges with the same reports."""
     places = [
         [
             (bytes.fromhex(start), END if end is None else bytes.fromhex(end))

@@ -20,7 +20,7 @@ from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import shards_config, store_settings
 
 PROGRAM: Final = "shards"
-"""As `faultlab-node` has it."""
+"""The program's name in `faultlab-node`."""
 COMPONENT: Final = "node"
 STOPS_WITHIN_S: Final = 10
 """A node hands over what it leads before it ends."""
@@ -94,5 +94,5 @@ def store_children(store: ShardedStore, image: str, pods: int, directory: Sequen
 
 
 def _spare(store: ShardedStore, directory: Sequence[str]) -> int:
-    """So many nodes may be evicted at a time without costing any shard, or the directory, its majority."""
+    """Returns how many nodes can be evicted at once while all shards and the directory keep a majority."""
     return (min(store.spec.replicas, len(directory)) - 1) // 2

@@ -26,23 +26,23 @@ from faultlab_operator.systems.sharding.settings import node_names, number_of, s
 log = logging.getLogger(__name__)
 
 TELL_AGAIN_S: Final = 60.0
-"""What was reached is told again after this: somebody else may have said something else."""
+"""Applied settings are sent again after this long, in case somebody else changed them."""
 SCALING_UP: Final = "ScalingUp"
 SCALING_DOWN: Final = "ScalingDown"
 CHANGING: Final = "Changing"
 _FORBIDDEN: Final = 403
-"""What a node answers to a proof of another key than its own."""
+"""The HTTP status for a request that was authenticated with the wrong key."""
 
 
 class Outcome(NamedTuple):
-    """What became of the settings, and how many pods there are to be."""
+    """The result of applying the settings, and the desired number of pods."""
 
     settled: Said
     pods: int
 
 
 def directing(views: Mapping[str, MemberView]) -> ShardsStatus | None:
-    """What the node says that leads the directory."""
+    """Returns the status of the node that leads the directory."""
     view = views.get(who_leads(views) or "")
     return view.status if view is not None and isinstance(view.status, ShardsStatus) else None
 

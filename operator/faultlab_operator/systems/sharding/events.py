@@ -1,4 +1,4 @@
-"""What happens in a store, as Kubernetes Events on it: moves, hot spots and what is decided about them."""
+"""Posts a store's moves, hot spots and rebalancing decisions as Kubernetes Events."""
 
 from collections import deque
 from collections.abc import Callable
@@ -11,7 +11,8 @@ from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.services import Services
 
 WAITING: Final = 32
-"""Of one store; the oldest is dropped. How many are written is bounded again by who writes them."""
+"""The most events queued for one store; the oldest is dropped. How many are written is bounded again by who
+writes them."""
 
 WORTH_AN_EVENT: Final = {
     "LeaderElected": "Normal",
@@ -27,7 +28,7 @@ WORTH_AN_EVENT: Final = {
     "CureRefused": "Normal",
     "InvariantViolated": "Warning",
 }
-"""Of what nodes tell. That a move has begun is in the status."""
+"""The node events that become Kubernetes Events. That a move has begun is in the status."""
 
 
 class StoreNews:
@@ -44,7 +45,7 @@ class StoreNews:
         self._waiting: dict[Key, deque[Announcement]] = {}
 
     def watch(self, key: Key) -> None:
-        """From now on; safe to repeat."""
+        """Subscribes to the store's future events; safe to repeat."""
         if key not in self._watched:
             self._waiting[key] = deque(maxlen=WAITING)
             self._watched[key] = self._services.members.subscribe(

@@ -1,4 +1,4 @@
-"""What a fault did to each shard: who led it, who took over, and how long it accepted no write. Pure."""
+"""Measures each shard's failover: its leader, the successor, and how long it accepted no write. Pure."""
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
@@ -25,7 +25,7 @@ class Failover(NamedTuple):
 
 
 def failovers(run: SystemRun) -> list[Failover]:
-    """By fault, then by shard."""
+    """Returns the failovers, ordered by fault and then by shard."""
     history, found = ShardHistory(run), []
     for (start_ns, end_ns), targets in zip(run.faults, run.targets, strict=False):
         for shard in history.shards_at(start_ns):

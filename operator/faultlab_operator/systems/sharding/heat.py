@@ -17,7 +17,7 @@ from faultlab_operator.systems.contract import SystemRun
 
 NS_PER_S: Final = 1_000_000_000
 WINDOW_S: Final = 5
-"""What is looked at before and after; a second alone is chance."""
+"""The window that is compared before and after; a single second is too noisy."""
 
 MAX_COLUMNS: Final = 120
 """A longer run has columns of several seconds."""
@@ -25,7 +25,7 @@ MAX_SHARDS: Final = 16
 """Rows; of more shards the coolest share one."""
 MAX_MARKS: Final = 12
 MARKED: Final = ("CureApplied", "HotSpotFound", "CureEnded", "MoveCancelled", "MoveDone", "HotSpotGone")
-"""What is marked, the most telling first: where there is too much of it, the last are left out."""
+"""The events to mark, most significant first; if there are too many, the last are omitted."""
 
 ABOUT: Final = (
     "The node rows compare each node's load with the mean of all nodes: a node that stands out is a hot "
@@ -49,7 +49,7 @@ class Spread(NamedTuple):
     nodes: Mapping[str, float]
     shards: Mapping[str, float]
     led: Mapping[str, int]
-    """By node: how many shards it led at the end of them."""
+    """The number of shards that each node led at the end of the samples."""
 
     @property
     def max_to_mean(self) -> float | None:
@@ -59,7 +59,7 @@ class Spread(NamedTuple):
 
 
 def under_load(run: SystemRun) -> SystemRun:
-    """Without what came behind the load: clients that read everything in the end make heat of their own."""
+    """Trims the run to the load's duration, because the final reads cause heat of their own."""
     last = max((operation.start for operation in run.operations if operation.is_write), default=None)
     if last is None:
         return run
@@ -68,7 +68,7 @@ def under_load(run: SystemRun) -> SystemRun:
 
 
 def pictures(run: SystemRun) -> list[Picture]:
-    """Those of the time in which the load ran: clients that read everything in the end are no load."""
+    """Returns the samples taken while the load ran, excluding the final reads."""
     writes = [operation.start for operation in run.operations if operation.is_write]
     starts = writes or [operation.start for operation in run.operations]
     if not starts:
@@ -122,7 +122,7 @@ def first_cure_ns(events: Sequence[RunEvent]) -> int | None:
 
 
 def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
-    """Of the events of a store's nodes; None where none told of any load."""
+    """Builds the heat map from the nodes' events; None if no node reported any load."""
     told = [
         (event.time_ns, _decode(event.detail))
         for event in events
@@ -152,7 +152,8 @@ def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
 
 
 def _told_in(told: Sequence[tuple[int, LoadPicture]], after_ns: int, until_ns: int) -> list[LoadPicture]:
-    """Those of a column. Where just none was told in it, the next one is as good, if it is not late."""
+    """Returns the samples that fall into one column. Where just none was told in it, the next one is as good,
+    if it is not late."""
     begin, end = (bisect_right(told, moment, key=lambda each: each[0]) for moment in (after_ns, until_ns))
     if begin == end and end < len(told) and told[end][0] <= until_ns + NS_PER_S // 2:
         end += 1
@@ -181,7 +182,7 @@ def _in_order(name: str) -> list[tuple[int, str]]:
 
 
 def _hottest(shards: Sequence[HeatRow]) -> list[HeatRow]:
-    """As many as can be shown; the others as one row, with their mean."""
+    """Returns the hottest rows that fit, and one row with the mean of the others."""
     if len(shards) <= MAX_SHARDS:
         return list(shards)
     by_heat = sorted(shards, key=lambda row: -max((value or 0 for value in row.values), default=0))
@@ -212,7 +213,7 @@ def _marks(events: Sequence[RunEvent], names: Sequence[str], shown: set[str]) ->
 
 
 def in_words(event: RunEvent) -> str:
-    """What happened, without who says so: that is who leads the directory."""
+    """Describes the event without its reporter, which is always the directory's leader."""
     said = event.message.removeprefix(f"{event.subject} ")
     said = said.removeprefix("decides: ").removeprefix("says that ")
     is_name = "-" in said.partition(" ")[0]

@@ -37,7 +37,7 @@ class ShardHistory:
                 self._elections.setdefault(event.detail, []).append((event.term or 0, time_ns, event.subject))
 
     def shards_at(self, time_ns: int) -> list[int]:
-        """Those that own keys: a shard that was merged into another does not."""
+        """Returns the shards that own keys at this time, which excludes merged ones."""
         taken = self._taken(time_ns)
         borders = {border or "" for handover in taken for piece in handover.places for border in piece}
         owners = {shard for border in borders if (shard := _owner(taken, border))}

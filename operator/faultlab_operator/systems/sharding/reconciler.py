@@ -40,11 +40,11 @@ class ShardedStoreReconciler:
         self._children = ChildrenKeeper(services)
 
     async def run(self) -> None:
-        """See `SystemReconciler`: there is nothing to do in the background."""
+        """Does nothing: this reconciler has no background work."""
         await asyncio.Event().wait()
 
     async def reconcile(self, key: Key) -> float | None:
-        """See `Reconciler`."""
+        """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         obj = self._services.cache.get(*key)
         if obj is None or is_going(obj):
             self._forget(key)
@@ -80,7 +80,7 @@ class ShardedStoreReconciler:
     async def _in_the_way(
         self, key: Key, store: ShardedStore, there: Mapping[str, Any] | None
     ) -> Said | None:
-        """What has to be awaited before anything is made, if there is something."""
+        """Returns the condition that blocks creating the children, if there is one."""
         uid = store.metadata.uid
         if there is not None and controller_uid(there) != uid:
             return False, "WaitingForPredecessor", f"another StatefulSet {key.name} has to go first"
@@ -95,7 +95,7 @@ class ShardedStoreReconciler:
         return None
 
     async def _note_directory(self, key: Key, store: ShardedStore, pods_now: int | None) -> None:
-        """Who keeps the map, written down before any node can start: it can never change."""
+        """Records the directory's members before any node can start; they can never change."""
         if store.status.directory:
             return
         names = node_names(key.name, store.spec.nodes if pods_now is None else pods_now)

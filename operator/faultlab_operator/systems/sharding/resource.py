@@ -24,7 +24,7 @@ MOST_SHOWN: Final = 128
 MOST_HOT_KEYS: Final = 10
 MOST_DECISIONS: Final = 20
 LONGEST_KEY: Final = 128
-"""Of a key that is shown."""
+"""The maximum length of a key in the status."""
 
 
 class NodeStatus(Model):

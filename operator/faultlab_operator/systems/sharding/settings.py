@@ -1,4 +1,4 @@
-"""From a ShardedStore's spec to what its nodes are told: pure functions."""
+"""Pure functions that convert a ShardedStore's spec to its nodes' configuration."""
 
 from collections.abc import Collection, Mapping
 from typing import Any, Final
@@ -14,7 +14,7 @@ from faultlab_operator.systems.sharding.spec import (
 )
 
 KEEP_THE_MAP: Final = 3
-"""So many nodes have the directory; where the store begins with fewer, one has it."""
+"""The number of directory replicas; a store that begins with fewer nodes has one."""
 
 
 def node_names(name: str, nodes: int) -> tuple[str, ...]:
@@ -28,7 +28,7 @@ def number_of(node: str) -> int:
 
 
 def directory_of(names: Collection[str]) -> tuple[str, ...]:
-    """Who is to keep the map of a store that begins with these nodes."""
+    """Picks the directory's members for a store that begins with these nodes."""
     first = tuple(names)[:KEEP_THE_MAP]
     return first if len(first) == KEEP_THE_MAP else first[:1]
 
@@ -44,7 +44,7 @@ def node_addresses(store: ShardedStore, nodes: int | None = None) -> tuple[PeerA
 
 
 def store_settings(store: ShardedStore, nodes: int) -> StoreSettings:
-    """What may change while the store runs, with the first so many nodes."""
+    """Builds the settings that can change at run time, for the first `nodes` nodes."""
     spec = store.spec
     capacity, mitigator = spec.capacity, spec.mitigator
     return StoreSettings(

@@ -1,4 +1,4 @@
-"""What is wanted of a ShardedStore; what is impossible is refused at the door, with what to write instead."""
+"""The spec of a ShardedStore; invalid settings are refused at admission, with advice."""
 
 from typing import Annotated, ClassVar, Final, Literal, get_args
 

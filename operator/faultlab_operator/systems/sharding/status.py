@@ -64,7 +64,7 @@ def store_status(
 
 
 def rounded(rate: float) -> float:
-    """To two digits; of less than one in two seconds nothing is left."""
+    """Rounds to two digits; a rate below 0.5 per second becomes zero."""
     return 0.0 if rate < 0.5 else round(rate, 1 - floor(log10(rate)))
 
 
@@ -130,7 +130,7 @@ def _nodes(
 
 
 def _directory(leader: ShardsStatus) -> dict[str, object]:
-    """What the directory's leader says of the map."""
+    """Returns the status fields for the shard map, as the directory's leader reports it."""
     return {
         "term": leader.term,
         "map_version": leader.map_version,

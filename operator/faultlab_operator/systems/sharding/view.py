@@ -11,7 +11,7 @@ from faultlab.contract.sharding import LoadPicture, ShardsStatus
 
 
 def spread(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Spread, ...]:
-    """As the node says that leads the directory; nothing while nobody does."""
+    """Returns the load distribution that the directory's leader reports; empty without a leader."""
     view = views.get(who_leads(views) or "")
     if view is None or not isinstance(view.status, ShardsStatus):
         return ()
@@ -55,7 +55,7 @@ def spread(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Sp
 
 
 def spread_seen(system: str, at_ms: int, event: RunEvent) -> Spread | None:
-    """As `LoadSeen` tells it once a second."""
+    """Reads the load distribution from a `LoadSeen` event, which comes once a second."""
     if event.type != "LoadSeen" or event.detail is None:
         return None
     seen = msgspec.json.decode(event.detail, type=LoadPicture)

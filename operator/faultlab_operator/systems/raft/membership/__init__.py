@@ -1,4 +1,4 @@
-"""Who is a member of a RaftCluster: brought from what its log says to what its spec says.
+"""Reconciles the membership in a RaftCluster's log with its spec.
 
 The members decide (joint consensus, thesis 4.3); the operator tells the leader who is wanted, and gives and
 takes pods and volumes as the leader's configuration has come to say. All of it is computed anew each time

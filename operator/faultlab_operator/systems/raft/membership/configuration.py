@@ -1,4 +1,4 @@
-"""What is known of a cluster's configuration, and whom to believe about it: pure functions."""
+"""Pure functions that determine a cluster's configuration from its members' reports."""
 
 from collections.abc import Iterable, Mapping
 
@@ -39,7 +39,7 @@ def known_configuration(cluster: RaftCluster, leader: RaftStatus | None) -> Conf
 
 
 def as_status(configuration: ConfigurationStatus | None) -> Configuration | None:
-    """As a RaftCluster's status says it."""
+    """Converts the configuration for a RaftCluster's status."""
     if configuration is None:
         return None
     return Configuration(

@@ -33,7 +33,7 @@ Pods = Sequence[Mapping[str, Any]]
 Views = Mapping[str, MemberView]
 
 _FORBIDDEN = 403
-"""What a member answers to a proof of another key than its own."""
+"""The HTTP status for a request that was authenticated with the wrong key."""
 
 
 class MembershipKeeper:
@@ -105,7 +105,7 @@ class MembershipKeeper:
     async def _tell(
         self, key: Key, cluster: RaftCluster, leader: RaftStatus, order: MembershipRequest
     ) -> tuple[MembershipReply | None, str]:
-        """What the leader answers, if it does, and what is waited for."""
+        """Sends the request to the leader; returns its reply, if any, and what is still awaited."""
         base = self._services.members.admin_url(key, leader.member)
         if base is None:
             return None, ""
@@ -124,7 +124,7 @@ class MembershipKeeper:
         return reply, waits
 
     async def _clear_volumes(self, key: Key, cluster: RaftCluster, pods: Pods, outcome: Outcome) -> None:
-        """So that members which are added later start empty, and nobody pays for what nobody reads."""
+        """Deletes unused volumes, so that members added later start empty and no storage is wasted."""
         count = outcome.membership.pods
         done = (cluster.metadata.uid, count)
         if any(number_of(cluster, pod["metadata"]["name"]) >= count for pod in pods):

@@ -1,4 +1,4 @@
-"""What a cluster's children and its leader are to be told, given what is known: pure functions."""
+"""Pure functions that plan the membership for a cluster's children and the requests to its leader."""
 
 from faultlab.contract.member import ConfigurationStatus, MembershipRequest, PeerAddress
 from faultlab_operator.kube.conditions import condition_is
@@ -28,15 +28,15 @@ def is_initialized(cluster: RaftCluster) -> bool:
 
 
 def founders(cluster: RaftCluster) -> int:
-    """With how many members the cluster began, or is to begin."""
+    """Returns the cluster's initial number of members."""
     return cluster.status.initial_replicas or cluster.spec.replicas
 
 
 def rendered(
     cluster: RaftCluster, configuration: ConfigurationStatus | None, pods_now: int | None, *, shrink: bool
 ) -> Membership:
-    """Who the children say is a member: whoever the configuration names, and no pod less than there are
-    (`pods_now`) unless it is sure that nobody but those wanted has a part in it (`shrink`)."""
+    """Returns the membership to render: everybody in the configuration, and at least `pods_now` pods unless
+    only the desired members are certain to take part (`shrink`)."""
     if configuration is None or (configuration.index == 0 and not is_initialized(cluster)):
         return founding(cluster, founders(cluster))
     known = ids(configuration)
@@ -58,7 +58,7 @@ def rendered(
 def request(
     cluster: RaftCluster, configuration: ConfigurationStatus | None, refusal: Refusal | None
 ) -> MembershipRequest | None:
-    """What to tell the leader; None where nothing is to be changed, or not yet."""
+    """Returns the request for the leader; None if nothing is to be changed yet."""
     replace = (refusal.id,) if refusal is not None and not refusal.blocked else ()
     wanted = wanted_names(cluster)
     if configuration is None or (is_exactly(configuration, wanted) and not replace):
@@ -82,6 +82,6 @@ def number_of(cluster: RaftCluster, member: str) -> int:
 
 
 def _address(cluster: RaftCluster, name: str, member_id: str | None) -> PeerAddress:
-    """Of a member from the beginning the id is its name, and is not said."""
+    """Builds a member's address; an initial member's id equals its name and is omitted."""
     joined = member_id if member_id is not None and member_id != name else None
     return PeerAddress(name=name, host=member_host(cluster, name), id=joined)

@@ -34,7 +34,7 @@ class Refusal:
     noted: bool
     """Its replacement was begun."""
     why: str
-    """In its own words; may be empty."""
+    """The member's own explanation; may be empty."""
     blocked: str = ""
     """Why it cannot be replaced now; empty if it can."""
     queued: bool = False
@@ -56,7 +56,7 @@ def refused_as(pod: Object) -> str | None:
 def next_refusal(
     configuration: ConfigurationStatus | None, pods: Sequence[Object], views: Mapping[str, MemberView]
 ) -> Refusal | None:
-    """Whom to replace now: who was begun with, else who comes first by name."""
+    """Picks the member to replace: the one already in progress, otherwise the first by name."""
     if configuration is None:
         return None
     known = ids(configuration)

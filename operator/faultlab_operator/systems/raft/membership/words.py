@@ -1,4 +1,4 @@
-"""What becomes of the members, in words: a condition, and the Events that tell the story."""
+"""Describes membership changes as a condition and as Events."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -32,15 +32,15 @@ class Outcome:
     """How a look at the members went."""
 
     configuration: ConfigurationStatus | None
-    """Of the leader, else of the last one; None before there was any."""
+    """The configuration of the current or last leader; None before the first election."""
     leader: RaftStatus | None
     """The one believed."""
     membership: Membership
-    """What the children are to say."""
+    """The membership to render into the children."""
     refusal: Refusal | None = None
-    """Who is to be replaced."""
+    """The member to replace."""
     waiting_for: str = ""
-    """What the leader waits for, or why it could not be told; empty where it has nothing to do."""
+    """The reason why the leader waits or could not be reached; empty if it has nothing to do."""
 
 
 def membership_said(cluster: RaftCluster, outcome: Outcome) -> Said:
@@ -68,7 +68,7 @@ def membership_said(cluster: RaftCluster, outcome: Outcome) -> Said:
 
 
 def membership_news(before: RaftClusterStatus, after: RaftClusterStatus) -> list[Announcement]:
-    """What of a change is worth an Event. What a first leader says is no news."""
+    """Returns the Events for a membership change. What a first leader says is no news."""
     was, now = _condition(before), _condition(after)
     if was is None or now is None or before.configuration is None or after.configuration is None:
         return []
