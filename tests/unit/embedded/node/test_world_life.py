@@ -355,8 +355,14 @@ def test_other_systems_are_told_about_kind(tmp_path: Path, monkeypatch: pytest.M
         up(tmp_path / "home")
 
 
-def test_api_asks_for_its_token(home: Path, start_world: Start) -> None:
+def test_api_refuses_a_wrong_token_and_serves_the_readme_example(home: Path, start_world: Start) -> None:
     api = start_world(home)
     api._token = "wrong"
     with pytest.raises(urllib.error.HTTPError, match="401"):
         api.call("GET", "/api/v1/pods")
+
+    readme = (Path(__file__).parents[4] / "embedded" / "README.md").read_text()
+    example = readme.partition("```python\n")[2].partition("```")[0]
+    done = subprocess.run([sys.executable, "-c", example, home], capture_output=True, text=True, timeout=100)
+    assert (done.returncode, done.stdout) == (0, "hello from a pod\n"), done.stderr
+    assert status(home) is None
