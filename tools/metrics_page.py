@@ -25,7 +25,7 @@ from faultlab.runtime.hosted.member import HostedMember
 from faultlab.runtime.hosted.protocol import Request
 from faultlab.runtime.hosted.system import HostedSystem
 from faultlab.sharding.member import ShardMember
-from faultlab_chaos.agent.metrics import Numbers
+from faultlab_chaos.agent.metrics import Metrics
 from faultlab_operator.http.metrics import FAMILIES
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "metrics.md"
@@ -121,7 +121,7 @@ def described() -> dict[str, Table]:
         f"faultlab_{name}{'_total' if what.type == 'counter' else ''}": Described(*what)
         for name, what in FAMILIES.items()
     }
-    return {_EVERY: every, **rest, "Operator": operator, "Agents": read(Numbers().render())}
+    return {_EVERY: every, **rest, "Operator": operator, "Agents": read(Metrics().render())}
 
 
 def read(text: bytes) -> Table:

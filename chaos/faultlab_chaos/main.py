@@ -93,14 +93,14 @@ class KeyFile:
 
 async def _heals_at_end(at_end: str, daemon_set: str) -> bool:
     """Whether what stands is to be undone now."""
-    from faultlab_chaos.agent.handover import ApiServer, Successor, find_successor  # See `fast_imports`.
+    from faultlab_chaos.agent.handover import ApiServer, Handover, check_handover  # See `fast_imports`.
 
     why = f"--at-end {at_end}"
     if at_end == "ask":
-        successor = await find_successor(ApiServer.of_this_pod(daemon_set))
-        why = f"successor of DaemonSet {daemon_set}: {successor.value}"
-        at_end = "heal" if successor is Successor.NONE else "leave"
-        if successor is Successor.UNKNOWN:
+        handover = await check_handover(ApiServer.of_this_pod(daemon_set))
+        why = f"successor of DaemonSet {daemon_set}: {handover.value}"
+        at_end = "heal" if handover is Handover.NONE else "leave"
+        if handover is Handover.UNKNOWN:
             # Perhaps nobody follows: then the empty tables are still this agent's to remove.
             _log.info(
                 "ending: waiting for leases to expire, then removing the injections that nobody renewed"

@@ -49,7 +49,7 @@ class Campaign(msgspec.Struct, frozen=True, kw_only=True):
 def run(console: Console, campaign: Campaign) -> int:
     """All seeds; the exit code."""
     tally = Tally()
-    began = told = time.monotonic()
+    began = reported = time.monotonic()
     columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
     bar = Progress(*columns, console=console, transient=True, disable=not console.is_terminal)
     outcomes = run_campaign(campaign.simulation.run_seed, campaign.seeds, campaign.jobs, campaign.rule)
@@ -58,8 +58,8 @@ def run(console: Console, campaign: Campaign) -> int:
         for outcome in outcomes:
             tally.add(outcome)
             bar.advance(task)
-            if not console.is_terminal and time.monotonic() - told >= TELL_EVERY_S:
-                told = time.monotonic()
+            if not console.is_terminal and time.monotonic() - reported >= TELL_EVERY_S:
+                reported = time.monotonic()
                 console.print(f"{tally.runs} of {len(campaign.seeds)} seeds run, {len(tally.failed)} failed")
             if not outcome.ok and not campaign.go_on:
                 break
@@ -67,9 +67,9 @@ def run(console: Console, campaign: Campaign) -> int:
     missed = [mark for mark in campaign.simulation.marks if mark not in tally.marks]
     _print_summary(console, campaign, tally, elapsed_s)
     _explain_failures(console, campaign, tally)
-    numbers = _numbers(campaign, tally, elapsed_s, missed)
+    numbers = _statistics(campaign, tally, elapsed_s, missed)
     if campaign.json_file is not None:
-        _write_numbers(campaign.json_file, numbers)
+        _write_statistics(campaign.json_file, numbers)
     if campaign.output is not Output.table:
         show(numbers, campaign.output)
     return 1 if tally.failed or (campaign.all_marks and missed) else 0
@@ -165,13 +165,13 @@ def _explain(console: Console, system: str, case: Case, outcome: Outcome, folder
     console.print(f"  again    {again}", soft_wrap=True)
 
 
-def _write(console: Console, folder: Path, case: Case, told: str | None = None) -> None:
-    """`told`: the violation that was printed; a shrunk run may break the same promise in another way."""
+def _write(console: Console, folder: Path, case: Case, reported: str | None = None) -> None:
+    """`reported`: the violation that was printed; a shrunk run may break the same promise in another way."""
     try:
         written = write_case(folder, case)
     except OSError as error:
         raise CliError(f"the run cannot be written to {folder}: {error.strerror}; give --out DIR") from error
-    if written.violation != told:
+    if written.violation != reported:
         console.print(f"  breaks   {written.violation or 'every promise held'}", soft_wrap=True)
     console.print(f"  trace    {folder / TRACE_FILE}", soft_wrap=True)
     console.print(f"  diagram  {folder / DIAGRAM_FILE}", soft_wrap=True)
@@ -208,7 +208,7 @@ def _print_summary(console: Console, campaign: Campaign, tally: Tally, elapsed_s
         console.print("Every promise held.", style="green")
 
 
-def _numbers(campaign: Campaign, tally: Tally, elapsed_s: float, missed: Sequence[str]) -> dict[str, Any]:
+def _statistics(campaign: Campaign, tally: Tally, elapsed_s: float, missed: Sequence[str]) -> dict[str, Any]:
     return {
         "firstSeed": campaign.seeds[0],
         "seeds": tally.runs,
@@ -221,7 +221,7 @@ def _numbers(campaign: Campaign, tally: Tally, elapsed_s: float, missed: Sequenc
     }
 
 
-def _write_numbers(path: Path, numbers: dict[str, Any]) -> None:
+def _write_statistics(path: Path, numbers: dict[str, Any]) -> None:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(msgspec.json.format(msgspec.json.encode(numbers), indent=2) + b"\n")

@@ -7,7 +7,7 @@ from typing import Any
 import typer
 from typer.core import TyperGroup
 
-from faultlab_cli.terminal.broken_pipe import reader_gone_told
+from faultlab_cli.terminal.broken_pipe import detect_broken_pipe
 
 Sections = Mapping[str, Mapping[str, str]]
 """Headings of the help page, each with its commands by name: `module:attribute` within this package, which is
@@ -84,7 +84,7 @@ def group(sections: Sections) -> type[TyperGroup]:
 
         def invoke(self, ctx: Any) -> Any:
             """Runs the command that was asked for."""
-            with reader_gone_told():
+            with detect_broken_pipe():
                 return super().invoke(ctx)
 
     return Lazy

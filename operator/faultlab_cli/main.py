@@ -81,7 +81,7 @@ def main() -> None:
     try:
         app(standalone_mode=True)
     except CliError as error:
-        _tell(error)
+        _print_error(error)
         sys.exit(error.code)
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)
@@ -89,7 +89,7 @@ def main() -> None:
         sys.exit(EXIT_CLOSED)
     except Exception as error:
         if isinstance(error, OSError) and error.filename:  # a path that is too long, or not ours to read
-            _tell(CliError(f"{error.filename}: {error.strerror}"))
+            _print_error(CliError(f"{error.filename}: {error.strerror}"))
             sys.exit(2)
         from rich.console import Console
 
@@ -98,7 +98,7 @@ def main() -> None:
         sys.exit(2)
 
 
-def _tell(error: CliError) -> None:
+def _print_error(error: CliError) -> None:
     name = typer.style("faultlab: ", fg=typer.colors.RED)
     typer.echo(
         name + escape_controls(str(error)), err=True, color=False if os.environ.get("NO_COLOR") else None

@@ -214,8 +214,8 @@ def _turn(store: Store, words: Sequence[bytes], console: Console, *, terminal: b
         reply, by = store.ask(words)
     except NoAnswer as error:
         store.close()
-        said = f"(no answer) {error}: it may have happened"
-        console.print(Text(said, style="red"), soft_wrap=True)
+        message = f"(no answer) {error}: it may have happened"
+        console.print(Text(message, style="red"), soft_wrap=True)
         return 1
     except CliError as error:
         if not terminal:

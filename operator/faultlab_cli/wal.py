@@ -14,7 +14,8 @@ if TYPE_CHECKING:
     from faultlab.raft.storage.inspection import WalReport
 
 EXIT_CODES = {"ok": 0, "torn": 1, "damaged": 65}
-"""Of `verify`; 65 is what the member itself ends with (EXIT_DATA), and 2 stays with wrong arguments."""
+"""The exit codes of `verify`; 65 is what the member itself ends with (EXIT_DATA), and 2 stays with wrong
+arguments."""
 EXIT_NOTHING_THERE = 66
 """EX_NOINPUT of sysexits.h: no verdict, for there is no log."""
 
@@ -41,7 +42,7 @@ def inspect(
     output: OutputOfWal = Output.table,
 ) -> None:
     """Show segments, groups, snapshots, configuration, terms and ranges of entries."""
-    reports = _look(directory, groups)
+    reports = _read_reports(directory, groups)
     if as_json or output is not Output.table:
         show(_named(reports), Output.json if as_json else output)
         return
@@ -57,7 +58,7 @@ def inspect(
 def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = Output.table) -> None:
     """Check whether a member can start from this log. Exit codes: 0 ok, 1 torn tail (cut off at start),
     65 damaged (the member refuses to start), 66 no log found."""
-    reports = _look(directory, 0)
+    reports = _read_reports(directory, 0)
     if as_json or output is not Output.table:
         show(_named(reports), Output.json if as_json else output)
     else:
@@ -70,7 +71,7 @@ def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = 
     raise typer.Exit(max(EXIT_CODES[report.state] for report in reports))
 
 
-def _look(directory: Path, groups: int) -> "list[WalReport]":
+def _read_reports(directory: Path, groups: int) -> "list[WalReport]":
     from faultlab.raft.storage.inspection import NothingHere, inspect_directory, member_directories
     from faultlab.runtime.files import RealFiles
 
@@ -88,7 +89,7 @@ def _look(directory: Path, groups: int) -> "list[WalReport]":
 
 
 def _named(value: Any) -> Any:
-    """With an object for each struct and named tuple: those that members exchange would be bare arrays."""
+    """Converts structs and named tuples to objects: those that members exchange would be bare arrays."""
     import msgspec
 
     if isinstance(value, msgspec.Struct):

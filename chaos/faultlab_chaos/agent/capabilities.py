@@ -18,7 +18,7 @@ from faultlab_chaos.injectors.contract import Trial
 _LOOPBACK_INDEX: Final = 1
 
 
-def look(version: str) -> Capabilities:
+def detect(version: str) -> Capabilities:
     """Tries everything; takes under a second on an idle machine, and leaves nothing behind."""
     trials: dict[str, Trial] = {}
     for injector in INJECTORS.values():

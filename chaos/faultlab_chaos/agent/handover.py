@@ -31,10 +31,10 @@ _GONE: Final = 404
 _OK: Final = 200
 
 
-class Successor(enum.Enum):
+class Handover(enum.Enum):
     """What the API server says about the next agent of this node."""
 
-    COMES = "comes"
+    EXPECTED = "comes"
     NONE = "none"
     """The DaemonSet or its namespace is gone or going, or this account's rights are: it is uninstalled."""
     UNKNOWN = "unknown"
@@ -70,11 +70,11 @@ class ApiServer:
         return cls(f"https://{bracketed}:{port}" if host else "", namespace, daemon_set, account)
 
 
-async def find_successor(api: ApiServer, within_s: float = ASK_WITHIN_S) -> Successor:
+async def check_handover(api: ApiServer, within_s: float = ASK_WITHIN_S) -> Handover:
     """Asks once, for the DaemonSet and for its namespace at the same time. Never raises."""
     if not api.url or not api.namespace:
         _log.warning("not in a pod (no KUBERNETES_SERVICE_HOST or no namespace): no API server to ask")
-        return Successor.UNKNOWN
+        return Handover.UNKNOWN
     daemon_set = f"/apis/apps/v1/namespaces/{api.namespace}/daemonsets/{api.daemon_set}"
     try:
         async with asyncio.timeout(within_s), _session(api) as session:
@@ -83,22 +83,22 @@ async def find_successor(api: ApiServer, within_s: float = ASK_WITHIN_S) -> Succ
             own, namespace = await asyncio.gather(*asked)
     except (TimeoutError, OSError, aiohttp.ClientError) as error:
         _log.warning("the API server at %s does not answer: %s", api.url, str(error) or type(error).__name__)
-        return Successor.UNKNOWN
+        return Handover.UNKNOWN
     return _judge(own, namespace)
 
 
-def _judge(daemon_set: tuple[int, bytes], namespace: tuple[int, bytes]) -> Successor:
+def _judge(daemon_set: tuple[int, bytes], namespace: tuple[int, bytes]) -> Handover:
     """A namespace that may not be looked at is taken to stand: its DaemonSet decides alone.
 
     401 says nothing: a token ends with its account, but also with its pod, when that is deleted by force.
     """
     status, answer = daemon_set
     if status in (_FORBIDDEN, _GONE) or _ending(answer):
-        return Successor.NONE
+        return Handover.NONE
     namespace_status, namespace_answer = namespace
     if namespace_status == _GONE or (namespace_status == _OK and _ending(namespace_answer)):
-        return Successor.NONE
-    return Successor.COMES if status == _OK else Successor.UNKNOWN
+        return Handover.NONE
+    return Handover.EXPECTED if status == _OK else Handover.UNKNOWN
 
 
 def _ending(answer: bytes) -> bool:

@@ -17,7 +17,7 @@ BOUNDS_S: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 3.0)
 """Operators wait for an answer for 1 s, and a lease lasts 3 s."""
 
 
-class Numbers:
+class Metrics:
     """Counts what owners wanted and what became of it. Holds one entry for each injection that stands."""
 
     def __init__(self, now_s: Callable[[], float] = time.monotonic) -> None:

@@ -20,7 +20,7 @@ from faultlab_chaos.agent import capabilities
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.agent.injections import InjectionKeeper
 from faultlab_chaos.agent.limits import MAX_BODY_BYTES
-from faultlab_chaos.agent.metrics import Numbers
+from faultlab_chaos.agent.metrics import Metrics
 from faultlab_chaos.agent.probes import Probes
 from faultlab_chaos.contract.wire import (
     Capabilities,
@@ -61,7 +61,7 @@ class Agent:
         self._probe_thread = ThreadPoolExecutor(1, "probes")
         self._probes = Probes(finder, self._probe_thread)
         self._capabilities: asyncio.Task[Capabilities] | None = None
-        self._numbers = Numbers()
+        self._collector = Metrics()
 
     def app(self) -> web.Application:
         app = web.Application(middlewares=[self._count, self._guard], client_max_size=MAX_BODY_BYTES)
@@ -104,7 +104,7 @@ class Agent:
     def _start_trials(self) -> asyncio.Task[Capabilities]:
         """Once, and early so that no fault waits for them, but not while adopted leases await renewal."""
         if self._capabilities is None:
-            self._capabilities = asyncio.create_task(asyncio.to_thread(capabilities.look, self._version))
+            self._capabilities = asyncio.create_task(asyncio.to_thread(capabilities.detect, self._version))
         return self._capabilities
 
     async def _sweep(self) -> None:
@@ -118,7 +118,7 @@ class Agent:
     @web.middleware
     async def _count(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         answer = await handler(request)
-        self._numbers.answered(answer.status)
+        self._collector.answered(answer.status)
         return answer
 
     @web.middleware
@@ -152,7 +152,7 @@ class Agent:
 
     async def _metrics(self, _request: web.Request) -> web.Response:
         return web.Response(
-            body=await asyncio.to_thread(self._numbers.render),
+            body=await asyncio.to_thread(self._collector.render),
             headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"},
         )
 
@@ -160,7 +160,7 @@ class Agent:
         wanted = await _body(request, WantedInjections)
         began_s = time.monotonic()
         became = await self._inject(lambda: self._keeper.put(wanted))
-        self._numbers.took(wanted, became, time.monotonic() - began_s)
+        self._collector.took(wanted, became, time.monotonic() - began_s)
         self._start_trials()
         return _answer(became)
 

@@ -123,11 +123,11 @@ def majorities_ring(nodes: Sequence[str]) -> Grudge:
     if count == 3:
         return {node: frozenset([nodes[(place + 1) % 3]]) for place, node in enumerate(nodes)}
     radius = majority(count) // 2
-    heard = {
+    reachable = {
         node: {nodes[(place + step) % count] for step in range(-radius, radius + 1)}
         for place, node in enumerate(nodes)
     }
-    return _normal({node: set(nodes) - heard[node] for node in nodes})
+    return _normal({node: set(nodes) - reachable[node] for node in nodes})
 
 
 def one_way(sources: Collection[str], targets: Collection[str]) -> Grudge:

@@ -34,7 +34,7 @@ class PodRef(msgspec.Struct, frozen=True, rename="camel"):
     the next container gets; empty: the container alone is looked for."""
 
 
-class Deafness(msgspec.Struct, frozen=True, rename="camel"):
+class DropRule(msgspec.Struct, frozen=True, rename="camel"):
     """One pod and the addresses that it does not hear (packets from them are dropped on arrival)."""
 
     pod: PodRef
@@ -57,7 +57,7 @@ class Injection(msgspec.Struct, frozen=True, rename="camel", tag_field="kind"):
 class PartitionInjection(Injection, frozen=True, tag="partition"):
     """Pods that do not hear some addresses."""
 
-    deaf: tuple[Deafness, ...]
+    deaf: tuple[DropRule, ...]
 
 
 class ProcessInjection(Injection, frozen=True, tag="process"):
@@ -188,3 +188,7 @@ class Problem(msgspec.Struct, frozen=True, rename="camel"):
     """Why a request was not answered with 200."""
 
     error: str
+
+
+Deafness = DropRule
+"""The released name of `DropRule`."""

@@ -47,12 +47,12 @@ class Hold:
 
     def renew(self, lease_ms: int) -> None:
         """For so long from now; of no effect on one that has ended."""
-        self._say({"lease": lease_ms / 1000})
+        self._send({"lease": lease_ms / 1000})
 
-    def hear(self) -> None:
+    def read_reports(self) -> None:
         """Takes in whether a thread has come to its mark."""
         if self.mark and not self.marked_unix_ns:
-            self._hear(0.0)
+            self._receive(0.0)
 
     @contextmanager
     def still(self) -> Iterator[None]:
@@ -64,7 +64,7 @@ class Hold:
             self._ask({"still": True}, "still")
             yield
         finally:
-            self._say({"still": False})
+            self._send({"still": False})
 
     def write(self, process: int, contents: Mapping[int, bytes]) -> None:
         """Writes at these addresses of a stopped process, in order, even into code. Raises KernelRefused."""
@@ -79,9 +79,9 @@ class Hold:
 
     def _ask(self, request: dict[str, Any], field: str) -> object:
         """Returns `field` of the answer to this request, skipping late answers to earlier ones."""
-        self._say(request)
+        self._send(request)
         self._unanswered += 1
-        while answer := self._hear(self._patience_s):
+        while answer := self._receive(self._patience_s):
             if not self._unanswered:
                 return answer[field]
         raise KernelRefused(f"the container's tracer did not answer within {self._patience_s:g} s")
@@ -94,7 +94,7 @@ class Hold:
     def begin(self, lease_ms: int, *, ends: bool = False) -> int:
         """How many threads it concerns. Raises KernelRefused, and then nothing is held."""
         container = self.container
-        self._say(
+        self._send(
             {
                 "pid": container.pid,
                 "started": container.start_ticks,
@@ -103,19 +103,19 @@ class Hold:
                 "ends": ends,
             }
         )
-        answer = self._hear(self._patience_s)
+        answer = self._receive(self._patience_s)
         if "error" in answer or not answer:
             self.end()
             raise KernelRefused(str(answer.get("error") or f"it did not stop within {self._patience_s:g} s"))
         return int(answer.get("held") or answer.get("waiting") or 0)
 
-    def _say(self, line: dict[str, Any]) -> None:
+    def _send(self, line: dict[str, Any]) -> None:
         assert self._process.stdin is not None
         with suppress(BrokenPipeError):
             self._process.stdin.write(json.dumps(line).encode() + b"\n")
             self._process.stdin.flush()
 
-    def _hear(self, patience_s: float) -> dict[str, Any]:
+    def _receive(self, patience_s: float) -> dict[str, Any]:
         """The next line, empty if none comes in time."""
         assert self._process.stdout is not None
         deadline = time.monotonic() + patience_s

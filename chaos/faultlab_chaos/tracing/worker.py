@@ -142,7 +142,7 @@ class Holder:
                 "kernel.yama.ptrace_scope)"
             ) from error
 
-    def look(self) -> bool:
+    def poll_tracees(self) -> bool:
         """Takes in what became of the threads; whether any is left."""
         while True:
             try:
@@ -236,7 +236,7 @@ class Mourner(Holder):
             raise Refused("the container has ended") from error
         self.held.add(self._process)
 
-    def look(self) -> bool:
+    def poll_tracees(self) -> bool:
         """Hands it its signals. Its end is only looked at: to take it in would be to pass it on."""
         seen = os.waitid(
             os.P_PID, self._process, os.WEXITED | os.WSTOPPED | os.WNOHANG | os.WNOWAIT | ALL_THREADS
@@ -246,9 +246,9 @@ class Mourner(Holder):
         return True
 
 
-def say(**said: object) -> None:
+def send(**payload: object) -> None:
     """A line to the agent."""
-    sys.stdout.write(json.dumps(said) + "\n")
+    sys.stdout.write(json.dumps(payload) + "\n")
     sys.stdout.flush()
 
 
@@ -263,23 +263,23 @@ def main() -> None:
         holder = kind(asked["pid"], asked["started"], mark=asked["mark"])
         holder.take()
     except Refused as error:
-        say(error=str(error))
+        send(error=str(error))
         return
     took_ms = round((time.perf_counter() - began) * 1000, 1)
-    say(**({"waiting": len(holder.held)} if asked["mark"] else {"held": len(holder.held), "ms": took_ms}))
-    hear(holder, time.monotonic() + asked["lease"])
+    send(**({"waiting": len(holder.held)} if asked["mark"] else {"held": len(holder.held), "ms": took_ms}))
+    serve_requests(holder, time.monotonic() + asked["lease"])
 
 
-def hear(holder: Holder, until: float) -> None:
+def serve_requests(holder: Holder, until: float) -> None:
     """Until the lease is over, nobody is there to renew it, or nothing is left to hold."""
     reading, writing = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
     signal.signal(signal.SIGCHLD, lambda *_: None)
     signal.set_wakeup_fd(writing)
-    told, line = False, b""
-    while holder.look() and (left_s := until - time.monotonic()) > 0:
-        if holder.marked is not None and not told:
-            told = True
-            say(marked=holder.marked_unix_ns)
+    reported, line = False, b""
+    while holder.poll_tracees() and (left_s := until - time.monotonic()) > 0:
+        if holder.marked is not None and not reported:
+            reported = True
+            send(marked=holder.marked_unix_ns)
         ready, _, _ = select.select([0, reading], [], [], min(left_s, LOOK_S))
         if reading in ready:
             os.read(reading, 4096)
@@ -292,10 +292,10 @@ def hear(holder: Holder, until: float) -> None:
                 if "lease" in asked:
                     until = time.monotonic() + asked["lease"]
                 elif "process" in asked:
-                    say(edited=holder.edit(asked))
+                    send(edited=holder.edit(asked))
                     until = max(until, time.monotonic() + STILL_S)
                 elif asked["still"]:
                     until = max(until, time.monotonic() + STILL_S)
-                    say(still=holder.still())
+                    send(still=holder.still())
                 else:
                     holder.go_on()

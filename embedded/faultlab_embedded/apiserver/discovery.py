@@ -155,7 +155,7 @@ class Discovery:
         """Whether a group is Kubernetes' own."""
         return group in _ORDER or self._catalog.is_own_group(group)
 
-    def _said(self, group: str, version: str) -> Object:
+    def _group_version_fields(self, group: str, version: str) -> Object:
         """What is written as group and version of kinds that are not another group's: Kubernetes' own groups
         leave it to the reader."""
         own = self._is_own(group)
@@ -168,7 +168,9 @@ class Discovery:
             listed = [
                 {
                     "version": version,
-                    "resources": list(_nested(self._entries(name, version), self._said(name, version))),
+                    "resources": list(
+                        _nested(self._entries(name, version), self._group_version_fields(name, version))
+                    ),
                     "freshness": "Current",
                 }
                 for version in versions
@@ -232,7 +234,7 @@ def _plural(entry: Object) -> str:
     return str(entry["name"]).partition("/")[0]
 
 
-def _nested(entries: list[Object], said: Object) -> Iterator[Object]:
+def _nested(entries: list[Object], group_version_fields: Object) -> Iterator[Object]:
     """Entries as aggregated discovery has them: subresources inside their resource."""
     for entry in entries:
         plural, _, subresource = entry["name"].partition("/")
@@ -241,7 +243,7 @@ def _nested(entries: list[Object], said: Object) -> Iterator[Object]:
         below = [
             {
                 "subresource": other["name"].partition("/")[2],
-                "responseKind": _response_kind(other, said),
+                "responseKind": _response_kind(other, group_version_fields),
                 "verbs": other["verbs"],
             }
             for other in entries
@@ -249,7 +251,7 @@ def _nested(entries: list[Object], said: Object) -> Iterator[Object]:
         ]
         yield {
             "resource": plural,
-            "responseKind": _response_kind(entry, said),
+            "responseKind": _response_kind(entry, group_version_fields),
             "scope": "Namespaced" if entry["namespaced"] else "Cluster",
             "singularResource": entry["singularName"],
             "verbs": entry["verbs"],
@@ -258,5 +260,7 @@ def _nested(entries: list[Object], said: Object) -> Iterator[Object]:
         }
 
 
-def _response_kind(entry: Object, said: Object) -> Object:
-    return {**said, "kind": entry["kind"]} | {key: entry[key] for key in ("group", "version") if key in entry}
+def _response_kind(entry: Object, group_version_fields: Object) -> Object:
+    return {**group_version_fields, "kind": entry["kind"]} | {
+        key: entry[key] for key in ("group", "version") if key in entry
+    }

@@ -198,10 +198,10 @@ class Objects:
         resource, name = _storage(target), _name(target)
         left = self._registry.remove(resource, target.namespace, name, options, write)
         shown = show_as(target.resource, target.version, left.obj)
-        told = [ORPHANS_WARNING] if resource == JOBS and options.propagation is None else []
+        warning_texts = [ORPHANS_WARNING] if resource == JOBS and options.propagation is None else []
         if left.gone and not target.resource.returns_deleted:
-            return reply_object(_deleted(target, shown), as_yaml=want.yaml, warnings=told)
-        return reply_object(shown, status=200, as_yaml=want.yaml, warnings=told)
+            return reply_object(_deleted(target, shown), as_yaml=want.yaml, warnings=warning_texts)
+        return reply_object(shown, status=200, as_yaml=want.yaml, warnings=warning_texts)
 
     async def _delete_collection(self, request: web.Request, target: Target) -> web.StreamResponse:
         want = accepted(request)

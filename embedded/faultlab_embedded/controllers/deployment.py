@@ -111,7 +111,7 @@ class DeploymentReconciler:
             },
         )
         if first:
-            self._tell_scaled(obj, made["metadata"]["name"], 0, first)
+            self._record_scaled(obj, made["metadata"]["name"], 0, first)
         change = {"metadata": {"annotations": {REVISION: revision}}}
         self._registry.patch(RESOURCE, meta["namespace"], meta["name"], change)
         return made
@@ -167,9 +167,9 @@ class DeploymentReconciler:
         meta = replica_set["metadata"]
         change = {"spec": {"replicas": count}, "metadata": {"annotations": _sizes(obj)}}
         self._registry.patch(REPLICA_SETS, meta["namespace"], meta["name"], change)
-        self._tell_scaled(obj, meta["name"], before, count)
+        self._record_scaled(obj, meta["name"], before, count)
 
-    def _tell_scaled(self, obj: Object, replica_set: str, before: int, count: int) -> None:
+    def _record_scaled(self, obj: Object, replica_set: str, before: int, count: int) -> None:
         way = "up" if count > before else "down"
         text = f"Scaled {way} replica set {replica_set} from {before} to {count}"
         self._recorder.normal(obj, "ScalingReplicaSet", text)

@@ -48,7 +48,7 @@ class DisruptionReconciler:
             if selects(pod["metadata"].get("labels") or {}) and not pods.is_finished(pod)
         ]
         healthy = sum(pods.is_ready(pod) for pod in chosen)
-        expected, desired = self._numbers(obj, chosen)
+        expected, desired = self._pod_counts(obj, chosen)
         allowed = max(0, healthy - desired) if expected else 0
         status = {
             "currentHealthy": healthy,
@@ -60,7 +60,7 @@ class DisruptionReconciler:
         }
         pods.set_status(self._registry, RESOURCE, obj, status)
 
-    def _numbers(self, obj: Object, chosen: list[dict[str, Any]]) -> tuple[int, int]:
+    def _pod_counts(self, obj: Object, chosen: list[dict[str, Any]]) -> tuple[int, int]:
         """Pods that should be there, and healthy ones that have to remain."""
         spec = obj["spec"]
         if spec.get("maxUnavailable") is not None:

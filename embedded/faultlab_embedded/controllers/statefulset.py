@@ -92,17 +92,18 @@ class StatefulSetReconciler:
             return None
         adoption.settle(self._registry, revisions.RESOURCE, obj)
         adoption.settle(self._registry, "pods", obj, lambda pod: _ordinal(obj, pod) is not None)
-        look = self._look(obj)
+        snapshot = self._snapshot(obj)
         try:
-            self._step(look)
+            self._step(snapshot)
         finally:
-            self._write_status(self._look(obj))
-        waits = look.min_ready_s and any(
-            pods.is_ready(p) and not pods.is_available(p, look.min_ready_s) for p in look.pods.values()
+            self._write_status(self._snapshot(obj))
+        waits = snapshot.min_ready_s and any(
+            pods.is_ready(p) and not pods.is_available(p, snapshot.min_ready_s)
+            for p in snapshot.pods.values()
         )
         return _MIN_READY_CHECK_S if waits else None
 
-    def _look(self, obj: Object) -> _Set:
+    def _snapshot(self, obj: Object) -> _Set:
         update, _ = revisions.update_revision(self._registry, obj, hash_label_is_name=True)
         current = (obj.get("status") or {}).get("currentRevision") or update
         own = {}
@@ -114,76 +115,76 @@ class StatefulSetReconciler:
 
     # Pods
 
-    def _step(self, look: _Set) -> None:
-        for number, held in look.pods.items():
-            settle_owner(self._registry, look.obj, number, held, number not in look.wanted)
-        for number in look.wanted:
-            pod = look.pods.get(number)
+    def _step(self, snapshot: _Set) -> None:
+        for number, held in snapshot.pods.items():
+            settle_owner(self._registry, snapshot.obj, number, held, number not in snapshot.wanted)
+        for number in snapshot.wanted:
+            pod = snapshot.pods.get(number)
             if pod is None:
-                self._create(look, number)
+                self._create(snapshot, number)
                 healthy = False
             elif pods.is_finished(pod) and not pods.is_terminating(pod):
-                self._delete(look, pod)
+                self._delete(snapshot, pod)
                 healthy = False
             else:
-                healthy = pods.is_available(pod, look.min_ready_s)
-            if not healthy and not look.parallel:
+                healthy = pods.is_available(pod, snapshot.min_ready_s)
+            if not healthy and not snapshot.parallel:
                 return
-        surplus = sorted((n for n in look.pods if n not in look.wanted), reverse=True)
+        surplus = sorted((n for n in snapshot.pods if n not in snapshot.wanted), reverse=True)
         for number in surplus:
-            if not pods.is_terminating(look.pods[number]):
-                self._delete(look, look.pods[number])
-            if not look.parallel:
+            if not pods.is_terminating(snapshot.pods[number]):
+                self._delete(snapshot, snapshot.pods[number])
+            if not snapshot.parallel:
                 return
-        if look.strategy == "RollingUpdate":
-            self._roll(look)
+        if snapshot.strategy == "RollingUpdate":
+            self._roll(snapshot)
 
-    def _roll(self, look: _Set) -> None:
+    def _roll(self, snapshot: _Set) -> None:
         """Replaces one pod of an old revision, the highest number first, when all above it are healthy."""
-        for number in reversed(look.wanted):
-            pod = look.pods.get(number)
-            if pod is None or number < look.start + look.partition:
+        for number in reversed(snapshot.wanted):
+            pod = snapshot.pods.get(number)
+            if pod is None or number < snapshot.start + snapshot.partition:
                 return
-            if _revision(pod) != look.update and not pods.is_terminating(pod):
-                self._delete(look, pod)
+            if _revision(pod) != snapshot.update and not pods.is_terminating(pod):
+                self._delete(snapshot, pod)
                 return
-            if not pods.is_available(pod, look.min_ready_s):
+            if not pods.is_available(pod, snapshot.min_ready_s):
                 return
 
-    def _create(self, look: _Set, number: int) -> None:
-        name = f"{look.name}-{number}"
+    def _create(self, snapshot: _Set, number: int) -> None:
+        name = f"{snapshot.name}-{number}"
         try:
-            claims = self._make_claims(look, number)
-            self._registry.create("pods", self._pod(look, number, claims))
+            claims = self._make_claims(snapshot, number)
+            self._registry.create("pods", self._pod(snapshot, number, claims))
         except ApiError as error:
-            text = f"create Pod {name} in StatefulSet {look.name} failed error: {error}"
-            self._recorder.warning(look.obj, "FailedCreate", text)
+            text = f"create Pod {name} in StatefulSet {snapshot.name} failed error: {error}"
+            self._recorder.warning(snapshot.obj, "FailedCreate", text)
             raise
-        text = f"create Pod {name} in StatefulSet {look.name} successful"
-        self._recorder.normal(look.obj, "SuccessfulCreate", text)
+        text = f"create Pod {name} in StatefulSet {snapshot.name} successful"
+        self._recorder.normal(snapshot.obj, "SuccessfulCreate", text)
 
-    def _delete(self, look: _Set, pod: Object) -> None:
+    def _delete(self, snapshot: _Set, pod: Object) -> None:
         name = pod["metadata"]["name"]
-        self._registry.delete("pods", look.namespace, name)
-        text = f"delete Pod {name} in StatefulSet {look.name} successful"
-        self._recorder.normal(look.obj, "SuccessfulDelete", text)
+        self._registry.delete("pods", snapshot.namespace, name)
+        text = f"delete Pod {name} in StatefulSet {snapshot.name} successful"
+        self._recorder.normal(snapshot.obj, "SuccessfulDelete", text)
 
-    def _pod(self, look: _Set, number: int, claims: dict[str, str]) -> dict[str, Any]:
-        old = look.strategy == "RollingUpdate" and number < look.start + look.partition
-        revision = look.current if old else look.update
-        template = revisions.template_of(self._registry, look.obj, revision)
-        name = f"{look.name}-{number}"
+    def _pod(self, snapshot: _Set, number: int, claims: dict[str, str]) -> dict[str, Any]:
+        old = snapshot.strategy == "RollingUpdate" and number < snapshot.start + snapshot.partition
+        revision = snapshot.current if old else snapshot.update
+        template = revisions.template_of(self._registry, snapshot.obj, revision)
+        name = f"{snapshot.name}-{number}"
         labels = {
             POD_NAME_LABEL: name,
             POD_INDEX_LABEL: str(number),
             revisions.HASH_LABEL: revision,
         }
-        pod = pods.from_template(look.obj, template, labels)
-        pod["metadata"] |= {"name": name, "generateName": f"{look.name}-"}
+        pod = pods.from_template(snapshot.obj, template, labels)
+        pod["metadata"] |= {"name": name, "generateName": f"{snapshot.name}-"}
         spec = pod["spec"]
         spec["hostname"] = name
-        if look.obj["spec"].get("serviceName"):
-            spec["subdomain"] = look.obj["spec"]["serviceName"]
+        if snapshot.obj["spec"].get("serviceName"):
+            spec["subdomain"] = snapshot.obj["spec"]["serviceName"]
         volumes = [v for v in spec.get("volumes") or () if v["name"] not in claims]
         volumes += [
             {"name": volume, "persistentVolumeClaim": {"claimName": claim}}
@@ -193,23 +194,23 @@ class StatefulSetReconciler:
             spec["volumes"] = volumes
         return pod
 
-    def _make_claims(self, look: _Set, number: int) -> dict[str, str]:
+    def _make_claims(self, snapshot: _Set, number: int) -> dict[str, str]:
         """The claims of one pod, made where missing: volume name -> claim name."""
-        claims = claim_names(look.obj, number)
-        match_labels = (look.obj["spec"].get("selector") or {}).get("matchLabels") or {}
-        for template in look.obj["spec"].get("volumeClaimTemplates") or ():
+        claims = claim_names(snapshot.obj, number)
+        match_labels = (snapshot.obj["spec"].get("selector") or {}).get("matchLabels") or {}
+        for template in snapshot.obj["spec"].get("volumeClaimTemplates") or ():
             volume = template["metadata"]["name"]
             name = claims[volume]
-            there = self._registry.find("persistentvolumeclaims", look.namespace, name)
+            there = self._registry.find("persistentvolumeclaims", snapshot.namespace, name)
             if there is not None and "deletionTimestamp" in there.decode()["metadata"]:
                 raise Conflict(f"pvc {name} is being deleted")
             if there is not None:
                 continue
             labels = {**(template["metadata"].get("labels") or {}), **match_labels}
-            meta: dict[str, Any] = {"name": name, "namespace": look.namespace, "labels": labels}
+            meta: dict[str, Any] = {"name": name, "namespace": snapshot.namespace, "labels": labels}
             if annotations := template["metadata"].get("annotations"):
                 meta["annotations"] = annotations
-            if owner := wanted_owner(look.obj, {}, scaled_away=False):
+            if owner := wanted_owner(snapshot.obj, {}, scaled_away=False):
                 meta["ownerReferences"] = [owner_reference(owner)]
             claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": meta}
             self._registry.create("persistentvolumeclaims", {**claim, "spec": template["spec"]})
@@ -217,31 +218,31 @@ class StatefulSetReconciler:
 
     # Status
 
-    def _write_status(self, look: _Set) -> None:
-        held = list(look.pods.values())
+    def _write_status(self, snapshot: _Set) -> None:
+        held = list(snapshot.pods.values())
         ready = [pod for pod in held if pods.condition(pod, "Ready")]
-        available = [pod for pod in held if pods.is_available(pod, look.min_ready_s)]
-        updated = [p for p in held if _revision(p) == look.update and not pods.is_terminating(p)]
-        current = look.current
-        complete = len(updated) == look.replicas == len(ready) == len(held)
-        if look.strategy == "RollingUpdate" and complete:
-            current = look.update
+        available = [pod for pod in held if pods.is_available(pod, snapshot.min_ready_s)]
+        updated = [p for p in held if _revision(p) == snapshot.update and not pods.is_terminating(p)]
+        current = snapshot.current
+        complete = len(updated) == snapshot.replicas == len(ready) == len(held)
+        if snapshot.strategy == "RollingUpdate" and complete:
+            current = snapshot.update
         at_current = [p for p in held if _revision(p) == current and not pods.is_terminating(p)]
         status = {
-            "observedGeneration": look.obj["metadata"].get("generation", 1),
+            "observedGeneration": snapshot.obj["metadata"].get("generation", 1),
             "replicas": len(held),
             "availableReplicas": len(available),
             "currentRevision": current,
-            "updateRevision": look.update,
+            "updateRevision": snapshot.update,
             "collisionCount": 0,
         }
         counts = {"readyReplicas": ready, "currentReplicas": at_current, "updatedReplicas": updated}
         status |= {field: len(counted) for field, counted in counts.items() if counted}
-        latest = self._registry.find(RESOURCE, look.namespace, look.name)
-        if latest is not None and latest.uid == look.obj["metadata"]["uid"]:
+        latest = self._registry.find(RESOURCE, snapshot.namespace, snapshot.name)
+        if latest is not None and latest.uid == snapshot.obj["metadata"]["uid"]:
             pods.set_status(self._registry, RESOURCE, latest.decode(), status)
-        in_use = {_revision(pod) for pod in held} | {current, look.update}
-        revisions.prune(self._registry, look.obj, in_use)
+        in_use = {_revision(pod) for pod in held} | {current, snapshot.update}
+        revisions.prune(self._registry, snapshot.obj, in_use)
 
 
 def _ordinal(obj: Object, pod: str) -> int | None:

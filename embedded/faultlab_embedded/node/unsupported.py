@@ -15,10 +15,10 @@ def unsupported(spec: Object) -> str:
     What changes nothing that a program of the lab could notice (users, limits, affinity) is not named here;
     docs/embedded.md lists it.
     """
-    return "; ".join(dict.fromkeys(_wishes(spec)))
+    return "; ".join(dict.fromkeys(_requested_features(spec)))
 
 
-def _wishes(spec: Object) -> Iterator[str]:
+def _requested_features(spec: Object) -> Iterator[str]:
     if spec.get("shareProcessNamespace"):
         yield "shareProcessNamespace: containers do not see each other's processes"
     for container in spec.get("initContainers") or ():

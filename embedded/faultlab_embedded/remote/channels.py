@@ -31,7 +31,7 @@ class Channel(IntEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Heard:
+class Chunk:
     """What a client sent on a channel; `last`: nothing more will come on it."""
 
     channel: int
@@ -42,7 +42,7 @@ class Heard:
 class Wire(Protocol):
     """A client of exec or attach, whichever way its streams travel."""
 
-    async def receive(self) -> Heard | None:
+    async def receive(self) -> Chunk | None:
         """What the client sends next; None once it is gone."""
         ...
 
@@ -67,14 +67,14 @@ class ChannelWire:
         self._wanted = wanted
         self._plain = socket.ws_protocol not in (V5, V4)
 
-    async def receive(self) -> Heard | None:
+    async def receive(self) -> Chunk | None:
         while True:
             message = await self._socket.receive()
             if message.type is not aiohttp.WSMsgType.BINARY:
                 return None
-            heard = heard_in(message.data, closes=self._socket.ws_protocol == V5)
-            if heard is not None:
-                return heard
+            chunk = parse_chunk(message.data, closes=self._socket.ws_protocol == V5)
+            if chunk is not None:
+                return chunk
 
     async def send(self, channel: Channel, data: bytes) -> None:
         if channel in self._wanted:
@@ -93,10 +93,10 @@ class ChannelWire:
         await self._socket.pong()
 
 
-def heard_in(message: bytes, *, closes: bool) -> Heard | None:
+def parse_chunk(message: bytes, *, closes: bool) -> Chunk | None:
     """What a message says; None where it says nothing. `closes`: 255 ends a channel."""
     if not message:
         return None
     if closes and message[0] == CLOSE:
-        return Heard(message[1], b"", last=True) if len(message) > 1 else None
-    return Heard(message[0], message[1:])
+        return Chunk(message[1], b"", last=True) if len(message) > 1 else None
+    return Chunk(message[0], message[1:])

@@ -149,7 +149,7 @@ async def _converse(
     query += [("container", pod.container)] if pod.container else []
     query += [("stdin", "true")] if stdin is not None else []
     async with server.socket(pod.path(subresource), query, (V5, V4)) as socket:
-        told = bytearray()
+        status_bytes = bytearray()
         unheard: list[OSError] = []
 
         async def listen() -> None:
@@ -157,7 +157,7 @@ async def _converse(
                 if message.type is aiohttp.WSMsgType.BINARY and message.data:
                     channel, data = message.data[0], message.data[1:]
                     if channel == Channel.ERROR:
-                        told.extend(data)
+                        status_bytes.extend(data)
                     elif data:
                         try:
                             output(Channel(channel), data)
@@ -168,7 +168,7 @@ async def _converse(
         await race(listen(), _pass_on(socket, stdin), _resize(socket, terminal))
     if unheard:
         raise unheard[0]
-    return _exit_code(bytes(told))
+    return _exit_code(bytes(status_bytes))
 
 
 async def _pass_on(socket: aiohttp.ClientWebSocketResponse, stdin: AsyncIterator[bytes] | None) -> None:
@@ -190,12 +190,12 @@ async def _resize(socket: aiohttp.ClientWebSocketResponse, sizes: Sizes | None) 
     await asyncio.Event().wait()
 
 
-def _exit_code(told: bytes) -> int:
+def _exit_code(status_bytes: bytes) -> int:
     """What the error channel said in the end. Raises RemoteError."""
-    if not told:
+    if not status_bytes:
         raise RemoteError("the connection to the pod was lost before the program ended")
     try:
-        status = json.loads(told)
+        status = json.loads(status_bytes)
         if status["status"] == "Success":
             return 0
         if status.get("reason") == "NonZeroExitCode":
@@ -203,7 +203,9 @@ def _exit_code(told: bytes) -> int:
             return int(next(cause["message"] for cause in causes if cause["reason"] == "ExitCode"))
         raise RemoteError(str(status.get("message") or status))
     except (ValueError, KeyError, TypeError, StopIteration) as error:
-        raise RemoteError(f"the API server told the program's end in an unknown way: {told!r}") from error
+        raise RemoteError(
+            f"the API server told the program's end in an unknown way: {status_bytes!r}"
+        ) from error
 
 
 @contextlib.asynccontextmanager
@@ -255,16 +257,16 @@ async def _lead(
     writer: asyncio.StreamWriter,
     failed: Callable[[str], None],
 ) -> None:
-    heard = asyncio.Event()
+    activity = asyncio.Event()
 
     async def there() -> None:
         while data := await reader.read(_CHUNK):
             await socket.send_bytes(b"\x00" + data)
         while True:
-            heard.clear()
+            activity.clear()
             try:
                 async with asyncio.timeout(AFTER_INPUT_S):
-                    await heard.wait()
+                    await activity.wait()
             except TimeoutError:
                 return
 
@@ -278,7 +280,7 @@ async def _lead(
                 begun.add(channel)
                 data = data[2:]  # the port's number stands first
             if channel == 0 and data:
-                heard.set()
+                activity.set()
                 writer.write(data)
                 await writer.drain()
             elif channel == 1 and data:

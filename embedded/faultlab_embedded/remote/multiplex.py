@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Collection
 from typing import Any
 
 from faultlab_embedded.remote import spdy
-from faultlab_embedded.remote.channels import Channel, Heard
+from faultlab_embedded.remote.channels import Channel, Chunk
 from faultlab_embedded.remote.duplex import Duplex
 
 STREAMS_WITHIN_S = 30.0
@@ -68,25 +68,25 @@ class SpdyWire:
         self._multiplexer = multiplexer
         self._frames = multiplexer.frames()
         self._channels: dict[int, Channel] = {}
-        self._early: list[Heard] = []
+        self._early: list[Chunk] = []
 
     async def open(self, wanted: Collection[Channel]) -> bool:
         """Waits until the client has opened its streams. False where it does not, or opens another."""
         try:
             async with asyncio.timeout(STREAMS_WITHIN_S):
                 while not set(wanted) <= set(self._channels.values()):
-                    heard = await self._next()
-                    if heard is None or len(self._early) > MAX_EARLY:
+                    incoming = await self._next()
+                    if incoming is None or len(self._early) > MAX_EARLY:
                         return False
-                    self._early.append(heard)
+                    self._early.append(incoming)
         except TimeoutError:
             return False
         return True
 
-    async def receive(self) -> Heard | None:
+    async def receive(self) -> Chunk | None:
         return self._early.pop(0) if self._early else await self._next()
 
-    async def _next(self) -> Heard | None:
+    async def _next(self) -> Chunk | None:
         """The next that was said on a stream; streams that are opened meanwhile are accepted."""
         async for frame in self._frames:
             if isinstance(frame, spdy.Opened):
@@ -96,27 +96,27 @@ class SpdyWire:
                     continue
                 self._channels[frame.stream] = channel
                 await self._multiplexer.accept(frame.stream)
-                return Heard(channel, b"", last=frame.last)
+                return Chunk(channel, b"", last=frame.last)
             channel = self._channels.get(frame.stream)
             if channel is not None:
                 if isinstance(frame, spdy.Reset):
-                    return Heard(channel, b"", last=True)
-                return Heard(channel, frame.data, frame.last)
+                    return Chunk(channel, b"", last=True)
+                return Chunk(channel, frame.data, frame.last)
         return None
 
     async def send(self, channel: Channel, data: bytes) -> None:
-        await self._say(channel, data)
+        await self._send_data(channel, data)
 
     async def finish(self, status: dict[str, Any]) -> None:
         for channel in (Channel.STDIN, Channel.STDOUT, Channel.STDERR):
-            await self._say(channel, b"", last=True)
-        await self._say(Channel.ERROR, json.dumps(status).encode(), last=True)
+            await self._send_data(channel, b"", last=True)
+        await self._send_data(Channel.ERROR, json.dumps(status).encode(), last=True)
         await self._multiplexer.close()
 
     async def keep_alive(self) -> None:
         await self._multiplexer.keep_alive()
 
-    async def _say(self, channel: Channel, data: bytes, *, last: bool = False) -> None:
+    async def _send_data(self, channel: Channel, data: bytes, *, last: bool = False) -> None:
         for stream, its in self._channels.items():
             if its is channel:
                 await self._multiplexer.send(stream, data, last=last)

@@ -54,7 +54,7 @@ async def converse(wire: Wire, program: Program) -> None:
     it is hung up."""
     finished: set[int] = set()
     try:
-        finished = await race(_tell(wire, program), _listen(wire, program), _keep_alive(wire))
+        finished = await race(_forward_output(wire, program), _listen(wire, program), _keep_alive(wire))
     finally:
         try:
             if 0 not in finished:
@@ -63,7 +63,7 @@ async def converse(wire: Wire, program: Program) -> None:
             program.close()
 
 
-async def _tell(wire: Wire, program: Program) -> None:
+async def _forward_output(wire: Wire, program: Program) -> None:
     """The program's output and how it ended."""
     async with asyncio.TaskGroup() as streams:
         for channel, pieces in program.outputs().items():
@@ -78,13 +78,13 @@ async def _pump(wire: Wire, channel: Channel, pieces: AsyncIterator[bytes]) -> N
 
 async def _listen(wire: Wire, program: Program) -> None:
     """The client's input; ends when it leaves."""
-    while (heard := await wire.receive()) is not None:
-        if heard.channel == Channel.STDIN:
-            if heard.data:
-                await program.write(heard.data)
-            if heard.last:
+    while (incoming := await wire.receive()) is not None:
+        if incoming.channel == Channel.STDIN:
+            if incoming.data:
+                await program.write(incoming.data)
+            if incoming.last:
                 await program.end_input()
-        elif heard.channel == Channel.RESIZE and (size := terminal_size(heard.data)):
+        elif incoming.channel == Channel.RESIZE and (size := terminal_size(incoming.data)):
             program.resize(*size)
 
 

@@ -139,8 +139,8 @@ def _apply(rule: dict[str, Any], value: Any, old: Any, schema: Schema, path: str
     where = path + _suffix(rule.get("fieldPath", "")) or NOWHERE
     shown = schema.get("type", "")
     if problem:
-        told = f"{problem} evaluating rule: {rule.get('message') or text}"
-        return FieldError.invalid(where, shown, told)
+        failure_text = f"{problem} evaluating rule: {rule.get('message') or text}"
+        return FieldError.invalid(where, shown, failure_text)
     reason = _REASONS.get(rule.get("reason", ""), "FieldValueInvalid")
     message = _message(rule, activation)
     if reason == "FieldValueForbidden":
@@ -188,13 +188,13 @@ def _evaluate(text: str, activation: dict[str, Any]) -> tuple[Any, str | None]:
     try:
         result = compiled(text).evaluate(activation)
     except celpy.CELEvalError as error:
-        return None, _told(error)
+        return None, _error_text(error)
     if isinstance(result, celpy.celtypes.BoolType):
         return bool(result), None
     return result, None
 
 
-def _told(error: Exception) -> str:
+def _error_text(error: Exception) -> str:
     """What went wrong while a rule was evaluated, in the words of Kubernetes' CEL where they are known."""
     cause = error.__cause__
     while cause is not None and cause.__cause__ is not None:

@@ -70,8 +70,8 @@ def _undefined_field(text: str, schema: Schema) -> str | None:
         if name not in known and name not in ("apiVersion", "kind", "metadata"):
             column = found.start(1)
             dots = "." * (column - 1)
-            told = f"ERROR: <input>:1:{column}: undefined field '{name}'"
-            return f"compilation failed: {told}\n | {text}\n | {dots}^"
+            compiler_error = f"ERROR: <input>:1:{column}: undefined field '{name}'"
+            return f"compilation failed: {compiler_error}\n | {text}\n | {dots}^"
     return None
 
 

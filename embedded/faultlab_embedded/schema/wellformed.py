@@ -28,7 +28,9 @@ def check_schema(schema: Schema, path: str, *, root: bool = True) -> Iterable[Fi
         try:
             re2.compile(pattern)
         except re2.error as error:
-            detail = f"must be a valid regular expression, but isn't: error parsing regexp: {_told(error)}"
+            detail = (
+                f"must be a valid regular expression, but isn't: error parsing regexp: {_error_text(error)}"
+            )
             yield FieldError.invalid(f"{path}.pattern", pattern, detail)
     if schema.get("x-kubernetes-list-type") == "map":
         yield from _check_keys(schema, path)
@@ -84,7 +86,7 @@ def _copied(value: Any) -> Any:
     return [_copied(item) for item in value] if isinstance(value, list) else value
 
 
-def _told(error: Exception) -> str:
+def _error_text(error: Exception) -> str:
     """RE2's text in the words of Go's, which is the same library in another language."""
     text = error.args[0] if error.args else ""
     text = text.decode(errors="replace") if isinstance(text, bytes) else str(text)

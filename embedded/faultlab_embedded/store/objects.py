@@ -178,11 +178,11 @@ def decode(
     odd = [*(f'duplicate field "{path}"' for path in twice), *(f'unknown field "{path}"' for path in unknown)]
     if odd and strict:
         raise Undecodable(kind.kind, version, kind.kind, f"strict decoding error: {', '.join(odd)}")
-    told = without_twins(obj["metadata"])
+    warning_texts = without_twins(obj["metadata"])
     if kind.custom:
-        told += finalizer_advice(obj["metadata"])
+        warning_texts += finalizer_advice(obj["metadata"])
     if warnings is not None:
-        warnings.extend([*odd, *told])
+        warnings.extend([*odd, *warning_texts])
 
 
 def check(kind: Resource, obj: Object, before: Object | None, subresource: str | None) -> None:

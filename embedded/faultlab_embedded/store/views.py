@@ -22,8 +22,8 @@ def encode_item(resource: Resource, version: str, record: Record) -> bytes:
     raw = encode_as(resource, version, record)
     if resource.custom:
         return raw
-    said = msgspec.json.encode({"apiVersion": resource.api_version(version), "kind": resource.kind})
-    head = said[:-1] + b","
+    type_meta = msgspec.json.encode({"apiVersion": resource.api_version(version), "kind": resource.kind})
+    head = type_meta[:-1] + b","
     return b"{" + raw[len(head) :] if raw.startswith(head) else raw
 
 

@@ -123,5 +123,5 @@ class _Pages:
 
 def _item(port: str, namespace: str, name: str, port_name: str) -> str:
     link = html.escape(f"/api/v1/namespaces/{namespace}/pods/{name}:{port}/proxy/")
-    said = f"port {port}, {port_name}" if port_name else f"port {port}"
-    return f'<li><a href="{link}">{html.escape(f"{namespace}/{name}")}</a> ({html.escape(said)})'
+    label = f"port {port}, {port_name}" if port_name else f"port {port}"
+    return f'<li><a href="{link}">{html.escape(f"{namespace}/{name}")}</a> ({html.escape(label)})'

@@ -39,7 +39,7 @@ from faultlab_embedded.world import confine, credentials
 from faultlab_embedded.world.holders import Holders
 from faultlab_embedded.world.home import Home, WorldInfo
 from faultlab_embedded.world.pages import build_pages
-from faultlab_embedded.world.supervisor import answer
+from faultlab_embedded.world.startup import report_startup
 
 POD_API_PORT = 6443
 STOP_GRACE_S = 2.0
@@ -112,7 +112,7 @@ class _World:
         static.cancel()
         if not self._stop.is_set():
             self._write_info(self._order["persist"])
-            if not answer(self._order["ready_fd"], ready=True):
+            if not report_startup(self._order["ready_fd"], ready=True):
                 return  # who wanted this world died or gave up waiting
             os.close(self._order["ready_fd"])
             await stopped

@@ -24,6 +24,7 @@ from typing import Any
 from faultlab_embedded.node.runtime import syscalls as sc
 from faultlab_embedded.world.errors import WorldError
 from faultlab_embedded.world.home import Home
+from faultlab_embedded.world.startup import report_startup
 
 _NAMESPACES = sc.CLONE_NEWNS | sc.CLONE_NEWNET | sc.CLONE_NEWPID | sc.CLONE_NEWUTS | sc.CLONE_NEWIPC
 _STOP_S = 4.0
@@ -44,10 +45,10 @@ def main() -> None:
         _enter(*user_before)
     except OSError as error:
         kind = "namespaces" if error.errno in _REFUSALS else "other"
-        answer(ready, error=str(error), kind=kind)
+        report_startup(ready, error=str(error), kind=kind)
         sys.exit(1)
     except WorldError as error:
-        answer(ready, error=str(error), kind="other")
+        report_startup(ready, error=str(error), kind="other")
         sys.exit(1)
     order["supervisor_pid"] = os.getpid()
     life_read, life_write = os.pipe()
@@ -61,15 +62,6 @@ def main() -> None:
         os.close(fd)
     _supervise(world)
     home.tidy()
-
-
-def answer(fd: int, **fields: Any) -> bool:
-    """One line to the launcher; False if it is gone."""
-    try:
-        os.write(fd, json.dumps(fields).encode() + b"\n")
-    except OSError:
-        return False
-    return True
 
 
 def _enter(uid: int, gid: int) -> None:
@@ -90,6 +82,7 @@ def _become_world(order: dict[str, Any], life: int) -> None:
     sc.die_with_parent(signal.SIGKILL)
     code = 1
     try:
+        # Imported after the fork, so that the supervisor starts fast and stays small.
         from faultlab_embedded.world.server import run
 
         code = run(order, life)
@@ -99,7 +92,7 @@ def _become_world(order: dict[str, Any], life: int) -> None:
         traceback.print_exc()
         refused = isinstance(error, OSError) and error.errno in _REFUSALS
         kind = "namespaces" if refused and "mount" in str(error) else "other"
-        answer(order["ready_fd"], error=f"{type(error).__name__}: {error}", kind=kind)
+        report_startup(order["ready_fd"], error=f"{type(error).__name__}: {error}", kind=kind)
     finally:
         sys.stdout.flush()
         sys.stderr.flush()

@@ -24,8 +24,8 @@ def with_fields(message: str) -> str:
     kind, unknown = _KIND.search(message), _UNKNOWN.findall(message)
     if kind is None or not unknown:
         return message
-    said = [_instead(str(kind[kind.lastindex or 0]), strict or applied) for strict, applied in unknown]
-    return "; ".join([message, *(each for each in dict.fromkeys(said) if each)])
+    suggestions = [_instead(str(kind[kind.lastindex or 0]), strict or applied) for strict, applied in unknown]
+    return "; ".join([message, *(each for each in dict.fromkeys(suggestions) if each)])
 
 
 def _instead(kind: str, path: str) -> str:

@@ -105,7 +105,7 @@ class Kube:
     def request(self, method: str, path: str, **options: Any) -> httpx.Response:
         """One request; raises ApiError for a refusal, Unreachable where the server is not reached."""
         request = self._build(method, path, options)
-        with self._told():
+        with self._translate_errors():
             return self._accepted(self._send(request))
 
     def get(self, path: str, **options: Any) -> Any:
@@ -168,7 +168,7 @@ class Kube:
     def stream(self, path: str, **options: Any) -> Iterator[httpx.Response]:
         """A long answer: logs, a watch, an artifact. What breaks it off while it is read is Unreachable."""
         request = self._build("GET", path, options)
-        with self._told():
+        with self._translate_errors():
             response = self._send(request, stream=True)
             try:
                 yield self._accepted(response)
@@ -195,7 +195,7 @@ class Kube:
         return response
 
     @contextmanager
-    def _told(self) -> Iterator[None]:
+    def _translate_errors(self) -> Iterator[None]:
         try:
             yield
         except httpx.TransportError as error:

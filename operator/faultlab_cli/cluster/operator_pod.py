@@ -46,7 +46,7 @@ class OperatorAway(CliError):
 
 
 @dataclass(frozen=True)
-class _Look:
+class _Observation:
     """The operator's pods as they are seen now."""
 
     ready: str | None
@@ -132,22 +132,22 @@ class OperatorPod:
             self._judge(error)
             raise
 
-    def await_ready(self, tell: Callable[[str], None]) -> tuple[str, ...]:
+    def await_ready(self, notify: Callable[[str], None]) -> tuple[str, ...]:
         """Waits until there is one, telling the states on the way; returns the namespaces that it serves
         (none: all). Raises CliError where there is none in time or that is hopeless."""
         begun = time.monotonic()
-        told = ""
+        reported = ""
         while True:
-            look = self._look()
-            if look.ready:
-                self._pod = look.ready
-                return look.namespaces
+            observation = self._observe()
+            if observation.ready:
+                self._pod = observation.ready
+                return observation.namespaces
             waited_s = time.monotonic() - begun
-            if look.hopeless or waited_s > READY_TIMEOUT_S:
-                raise CliError(f"{look.state}{look.advice}")
-            if waited_s > TOLD_S and look.state != told:
-                told = look.state
-                tell(f"Waiting: {told}")
+            if observation.hopeless or waited_s > READY_TIMEOUT_S:
+                raise CliError(f"{observation.state}{observation.advice}")
+            if waited_s > TOLD_S and observation.state != reported:
+                reported = observation.state
+                notify(f"Waiting: {reported}")
             time.sleep(PAUSE_S)
 
     def fetch(self, path: str, target: Path) -> None:
@@ -157,7 +157,7 @@ class OperatorPod:
         FETCH_SILENCE_S have brought nothing.
         """
         part = _Part(target)
-        heard = time.monotonic()
+        last_contact = time.monotonic()
         while True:
             before = part.size()
             try:
@@ -173,18 +173,18 @@ class OperatorPod:
                 elif isinstance(error, ApiError) and not _is_passing(error):
                     raise
                 if part.size() > before:
-                    heard = time.monotonic()
-                if time.monotonic() - heard > FETCH_SILENCE_S:
+                    last_contact = time.monotonic()
+                if time.monotonic() - last_contact > FETCH_SILENCE_S:
                     raise CliError(f"{target.name} could not be fetched: {error}") from error
             self._pod = None
             time.sleep(PAUSE_S)
 
     def _target(self, path: str) -> str:
         if self._pod is None:
-            look = self._look()
-            if look.ready is None:
-                raise OperatorAway(look.state)
-            self._pod = look.ready
+            observation = self._observe()
+            if observation.ready is None:
+                raise OperatorAway(observation.state)
+            self._pod = observation.ready
         return pod_proxy(self.lab_namespace, self._pod, PORT, path)
 
     def _judge(self, error: ApiError | Unreachable) -> None:
@@ -196,12 +196,12 @@ class OperatorPod:
             raise OperatorAway(f"the operator does not answer: {error}") from error
         self._pod = None
 
-    def _look(self) -> _Look:
+    def _observe(self) -> _Observation:
         pods = self._pods(f"/api/v1/namespaces/{self.lab_namespace}/pods")
         standing = [pod for pod in pods if "deletionTimestamp" not in pod["metadata"]]
         for pod in standing:
             if _is_ready(pod):
-                return _Look(pod["metadata"]["name"], namespaces=_served(pod))
+                return _Observation(pod["metadata"]["name"], namespaces=_served(pod))
         if pods:
             states = ", ".join(_state(pod, self._kube.kubectl) for pod in pods)
             hopeless = bool(standing) and all(_waiting(pod)[0] in HOPELESS for pod in standing)
@@ -209,10 +209,10 @@ class OperatorPod:
             advice = (
                 f"; `{self._kube.kubectl} describe pods -n {self.lab_namespace} -l {SELECTOR}` shows details"
             )
-            return _Look(None, text, advice, hopeless)
-        return self._look_for_absence()
+            return _Observation(None, text, advice, hopeless)
+        return self._explain_absence()
 
-    def _look_for_absence(self) -> _Look:
+    def _explain_absence(self) -> _Observation:
         """Why there is no pod at all: not installed, installed elsewhere, or kept from being made."""
         where = f"no operator runs in namespace {self.lab_namespace} of {self._kube.origin}"
         path = f"/apis/apps/v1/namespaces/{self.lab_namespace}/deployments/{NAME}"
@@ -220,18 +220,24 @@ class OperatorPod:
         if deployment is not None:
             if deployment["spec"].get("replicas") == 0:
                 scale = f"{self._kube.kubectl} scale deploy/{NAME} -n {self.lab_namespace} --replicas=1"
-                return _Look(None, f"{where}: its Deployment is scaled to 0", f"; `{scale}`", hopeless=True)
+                return _Observation(
+                    None, f"{where}: its Deployment is scaled to 0", f"; `{scale}`", hopeless=True
+                )
             causes = [
                 str(condition.get("message"))
                 for condition in deployment.get("status", {}).get("conditions", [])
                 if condition["type"] == "ReplicaFailure" and condition["status"] == "True"
             ]
-            return _Look(None, f"{where}: {'; '.join(causes) or 'its Deployment has not created a pod yet'}")
+            return _Observation(
+                None, f"{where}: {'; '.join(causes) or 'its Deployment has not created a pod yet'}"
+            )
         elsewhere = _or_none(lambda: self._pods("/api/v1/pods")) or []
         if elsewhere:
             namespaces = ", ".join(sorted({pod["metadata"]["namespace"] for pod in elsewhere}))
-            return _Look(None, where, f"; there is one in {namespaces}: --lab-namespace NAME", hopeless=True)
-        return _Look(None, where, f". {INSTALL}", hopeless=True)
+            return _Observation(
+                None, where, f"; there is one in {namespaces}: --lab-namespace NAME", hopeless=True
+            )
+        return _Observation(None, where, f". {INSTALL}", hopeless=True)
 
     def _pods(self, path: str) -> list[Document]:
         found: list[Document] = self._kube.get(path, params={"labelSelector": SELECTOR})["items"]
@@ -269,8 +275,8 @@ def _state(pod: Document, kubectl: str) -> str:
         return f"{name} has crashed (restarts: {_restarts(pod)}; `{logs}` says why)"
     if not reason:
         for condition in status.get("conditions", []):
-            told = condition.get("message") and condition.get("reason") != "ContainersNotReady"
-            if condition["status"] == "False" and told:
+            reported = condition.get("message") and condition.get("reason") != "ContainersNotReady"
+            if condition["status"] == "False" and reported:
                 reason, message = condition.get("reason", condition["type"]), condition["message"]
                 break
     if not reason:

@@ -18,11 +18,11 @@ KEY = "faultlab-agent"
 """The Secret that has it."""
 
 
-def page_in(world: WorldInfo, tell: Callable[[str], None] | None = None) -> str:
-    """Of the embedded world. With `tell`, one that has just started is given time to serve it."""
+def page_in(world: WorldInfo, notify: Callable[[str], None] | None = None) -> str:
+    """Of the embedded world. With `notify`, one that has just started is given time to serve it."""
     kube = connect(Path(world.kubeconfig), None)
-    if tell is not None:
-        OperatorPod(kube).await_ready(tell)
+    if notify is not None:
+        OperatorPod(kube).await_ready(notify)
     return _with_token(kube, DEFAULT_LAB_NAMESPACE, f"{world.pages_url}/")
 
 

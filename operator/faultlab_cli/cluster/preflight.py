@@ -13,7 +13,7 @@ NAMESPACE_LABELS = {CHAOS: "enabled", "pod-security.kubernetes.io/enforce": "res
 SCENARIO_KINDS = "/apis/faultlab.dev/v1alpha1"
 
 
-def prepare(kube: Kube, operator: OperatorPod, namespace: str, tell: Callable[[str], None]) -> None:
+def prepare(kube: Kube, operator: OperatorPod, namespace: str, notify: Callable[[str], None]) -> None:
     """Checks CRDs, operator and namespace, which is made where there is none; raises CliError."""
     try:
         kube.get(SCENARIO_KINDS)
@@ -21,7 +21,7 @@ def prepare(kube: Kube, operator: OperatorPod, namespace: str, tell: Callable[[s
         if error.http_status != 404:
             raise
         raise CliError(refusals.not_installed(kube.origin, "scenarios.faultlab.dev")) from error
-    served = operator.await_ready(tell)
+    served = operator.await_ready(notify)
     if served and namespace not in served:
         raise CliError(
             f"the operator serves the namespaces {', '.join(served)}, not {namespace}: use one of these "

@@ -23,18 +23,18 @@ LOOPBACK = ("127.0.0.1", "localhost", "::1")
 class _Authorized(httpx.Auth):
     """Says who asks, and once more where the server refused it and there is something newer."""
 
-    def __init__(self, said: Authorization) -> None:
-        self._said = said
+    def __init__(self, credential: Authorization) -> None:
+        self._credential = credential
 
     def auth_flow(self, request: httpx.Request) -> Generator[httpx.Request, httpx.Response, None]:
-        said = self._said()
-        if said is None:
+        credential = self._credential()
+        if credential is None:
             yield request
             return
-        request.headers["Authorization"] = said
+        request.headers["Authorization"] = credential
         response = yield request
-        newer = self._said(said) if response.status_code == httpx.codes.UNAUTHORIZED else None
-        if newer and newer != said:
+        newer = self._credential(credential) if response.status_code == httpx.codes.UNAUTHORIZED else None
+        if newer and newer != credential:
             request.headers["Authorization"] = newer
             yield request
 

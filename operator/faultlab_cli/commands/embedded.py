@@ -22,7 +22,7 @@ def up(output: OutputOfWorld = Output.table) -> None:
     info = start(persist=True)
     from faultlab_cli.cluster.page import page_in
 
-    page = page_in(info, lambda said: typer.echo(said, err=True))
+    page = page_in(info, lambda message: typer.echo(message, err=True))
     if output is not Output.table:
         show(_document(info), output)
         return

@@ -67,8 +67,8 @@ def apply(
     from faultlab_cli.resources import objects
     from faultlab_cli.terminal.plain import Plain
 
-    told = Plain(stderr=output is not Output.table)
-    made = objects.apply(kube, told, filename, namespace=namespace or kube.namespace)
+    notices = Plain(stderr=output is not Output.table)
+    made = objects.apply(kube, notices, filename, namespace=namespace or kube.namespace)
     if output is not Output.table:
         show(made, output)
 

@@ -79,12 +79,12 @@ def events(
 
     operator = OperatorPod(existing(world, kubeconfig, context), lab_namespace)
     operator.await_ready(lambda text: typer.echo(text, err=True))
-    from faultlab_cli.watching import events as told
+    from faultlab_cli.watching import events as event_log
 
-    back_s = told.seconds_back(since)
-    lines = told.printer(PipedConsole(), namespaces=namespace is None)
-    show = lines if output is Output.table else told.documents(output)
+    back_s = event_log.seconds_back(since)
+    lines = event_log.printer(PipedConsole(), namespaces=namespace is None)
+    show = lines if output is Output.table else event_log.documents(output)
     if follow:
-        told.following(operator, back_s, namespace, show, told.say_trouble)
+        event_log.following(operator, back_s, namespace, show, event_log.print_trouble)
     else:
-        told.past(operator, back_s, namespace, show)
+        event_log.past(operator, back_s, namespace, show)

@@ -12,14 +12,14 @@ from collections.abc import Callable
 from pyroute2 import IPRoute
 from pyroute2.netlink.exceptions import NetlinkError
 
-from faultlab_chaos.agent.capabilities import look
+from faultlab_chaos.agent.capabilities import detect
 from faultlab_chaos.errors import ChaosError
 
 
 def main() -> int:
     """Always 0: what cannot be done is said in the output."""
     found = {"namespaces": "", "bridge": _attempt(_bridge), "veth": _attempt(_veth)}
-    found |= {each.name: "" if each.available else each.message for each in look("doctor").capabilities}
+    found |= {each.name: "" if each.available else each.message for each in detect("doctor").capabilities}
     json.dump(found, sys.stdout)
     return 0
 

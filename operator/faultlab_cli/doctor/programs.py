@@ -111,14 +111,14 @@ def _docker(machine: Machine) -> list[Check]:
     engine = machine.run(["docker", "version", "--format", "{{.Server.Version}}"])
     if engine.code == 0 and engine.output:
         return [*checks, Check("docker engine", "ok", _KIND, engine.output.splitlines()[-1])]
-    said = (engine.errors or "no answer").splitlines()[-1]
+    last_line = (engine.errors or "no answer").splitlines()[-1]
     if "permission denied" in engine.errors.lower():
         fix = "sudo usermod -aG docker $USER   (then log in again)"
     elif machine.system() == "Linux":
         fix = "sudo systemctl enable --now docker"
     else:
         fix = "start Docker Desktop"
-    return [*checks, Check("docker engine", "missing", _KIND, said, fix)]
+    return [*checks, Check("docker engine", "missing", _KIND, last_line, fix)]
 
 
 def _kind(machine: Machine) -> Check:

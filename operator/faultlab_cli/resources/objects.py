@@ -116,8 +116,8 @@ def _delete(kube: Kube, console: Printer, found: Sequence[tuple[Resource, str, s
     for resource, name, path, uid in asked:
         while (held := kube.holds(path, uid)) and time.monotonic() < deadline:
             time.sleep(POLL_S)
-        said = "is being deleted" if held else "deleted"
-        console.print(f"{resource.plural}/{name} {said}", highlight=False)
+        deletion = "is being deleted" if held else "deleted"
+        console.print(f"{resource.plural}/{name} {deletion}", highlight=False)
     if missing:
         raise CliError("; ".join(missing), code=1)
 

@@ -44,8 +44,8 @@ def _lines(verdict: VerdictDocument) -> Iterator[str]:
     if verdict.checks:
         yield from ("", "| check | result | what was found |", "|---|---|---|")
     for check in verdict.checks:
-        said = check.message if len(check.message) <= MAX_CELL else f"{check.message[:MAX_CELL]} …"
-        yield f"| {_text(check.name)} | {RESULTS[check.result]} | {_text(said)} |"
+        cell_text = check.message if len(check.message) <= MAX_CELL else f"{check.message[:MAX_CELL]} …"
+        yield f"| {_text(check.name)} | {RESULTS[check.result]} | {_text(cell_text)} |"
 
 
 def _report(file: Path, page: str | None, environ: Mapping[str, str]) -> str:

@@ -52,7 +52,7 @@ def of_verdict(verdict: VerdictDocument) -> bytes:
         began=began,
         lasted_s=(ended - began).total_seconds(),
         facts={**facts, **{f"version.{name}": each for name, each in verdict.versions.items()}},
-        told="\n".join(verdict.story),
+        system_out="\n".join(verdict.story),
     )
 
 
@@ -64,9 +64,9 @@ def of_failure(scenario: str, reason: str, now: datetime) -> bytes:
 def reasons_not_to_count(verdict: VerdictDocument) -> list[str]:
     """Those of the verdict's reasons that are not about one of its checks."""
     of_checks = {
-        said
+        sentence
         for check in verdict.checks
-        for said in (f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}")
+        for sentence in (f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}")
     }
     return [reason for reason in verdict.reasons if reason not in of_checks]
 
@@ -97,7 +97,7 @@ def _document(
     began: datetime,
     lasted_s: float = 0.0,
     facts: dict[str, str] | None = None,
-    told: str = "",
+    system_out: str = "",
 ) -> bytes:
     counts = {
         "tests": str(len(cases)),
@@ -123,8 +123,8 @@ def _document(
             found.text = _clean("\n\n".join(filter(None, (case.message, case.details))))
         elif case.message:
             ElementTree.SubElement(element, "system-out").text = _clean(case.message)
-    if told:
-        ElementTree.SubElement(suite, "system-out").text = _clean(told)
+    if system_out:
+        ElementTree.SubElement(suite, "system-out").text = _clean(system_out)
     ElementTree.indent(root)
     text: bytes = ElementTree.tostring(root, encoding="utf-8", xml_declaration=True)
     return text + b"\n"

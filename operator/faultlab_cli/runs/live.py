@@ -72,7 +72,7 @@ class EventLog:
 
     def __init__(self, console: Console) -> None:
         self._console = console
-        self._said: set[tuple[str | None, int, str]] = set()
+        self._printed_events: set[tuple[str | None, int, str]] = set()
         self._over = False
 
     def print(self, event: RunEvent) -> None:
@@ -83,10 +83,10 @@ class EventLog:
         if event.weight not in ("alarm", "news"):
             return
         if event.term is not None:
-            said = (event.subject, event.term, event.message)
-            if said in self._said:
+            event_key = (event.subject, event.term, event.message)
+            if event_key in self._printed_events:
                 return
-            self._said.add(said)
+            self._printed_events.add(event_key)
         _print_event(self._console, event)
 
 

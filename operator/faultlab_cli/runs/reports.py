@@ -79,9 +79,9 @@ def fetch(
     verdict = artifacts.verdict_in(folder)
     if verdict is None:
         reasons = "; ".join(run.reasons) or "no reason is known"
-        said = f"Run {run.uid} of {namespace}/{name} has no verdict ({run.phase}): {reasons}"
-        console.print(said)
-        papers.write_failure(name, said)
+        message = f"Run {run.uid} of {namespace}/{name} has no verdict ({run.phase}): {reasons}"
+        console.print(message)
+        papers.write_failure(name, message)
         console.print(f"  files    {folder}", soft_wrap=True)
         return NO_VERDICT
     print_verdict(console, verdict, folder)

@@ -31,7 +31,7 @@ from faultlab_cli.terminal.browser import browser_at_hand, open_beside
 POLL_S = 0.25
 OPERATOR_SILENCE_LIMIT_S = 60.0
 """The operator may be restarted under us; longer than this and the run is given up."""
-SILENCE_TOLD_S = 2.0
+SILENCE_NOTICE_S = 2.0
 """A shorter silence is not worth a line."""
 GRACE_S = 90.0
 """On top of the scenario's own timeout, for deploying, checking and fetching."""
@@ -105,7 +105,7 @@ class RunningScenario:
 
     def start(self) -> None:
         """Creates the scenario, replacing a finished one; raises CliError where one is under way."""
-        prepare(self._kube, self._operator, self._namespace, self._tell)
+        prepare(self._kube, self._operator, self._namespace, self._notify)
         page = page_of(self._kube, self._operator)
         if page is not None:
             self._console.print(f"Watch it live: {page}", soft_wrap=True, markup=False, highlight=False)
@@ -149,7 +149,7 @@ class RunningScenario:
 
     def _views(self) -> Iterator[LiveView]:
         deadline = time.monotonic() + _timeout_s(self._scenario) + GRACE_S
-        silence = _Silence(self._tell)
+        silence = _Silence(self._notify)
         after = 0
         while time.monotonic() < deadline:
             try:
@@ -225,19 +225,21 @@ class RunningScenario:
     def abandon(self) -> None:
         """Deletes the scenario; what belongs to it goes with it, and the operator heals its faults."""
         if not self._created:
-            self._tell("Interrupted before the scenario was created.")
+            self._notify("Interrupted before the scenario was created.")
             return
         where = f"{self._namespace}/{self.name}"
-        self._tell(f"Interrupted: deleting scenario {where}; this heals its faults and removes its systems.")
+        self._notify(
+            f"Interrupted: deleting scenario {where}; this heals its faults and removes its systems."
+        )
         try:
             self._kube.delete(self._path, wait_s=3)
         except CliError as error:
-            self._tell(f"It could not be deleted: {error}")
-            self._tell(f"Do it by hand: faultlab delete scenario {self._named}")
+            self._notify(f"It could not be deleted: {error}")
+            self._notify(f"Do it by hand: faultlab delete scenario {self._named}")
         else:
-            self._tell(f"Scenario {where} is deleted.")
+            self._notify(f"Scenario {where} is deleted.")
 
-    def _tell(self, text: str) -> None:
+    def _notify(self, text: str) -> None:
         self._console.print(Text(text, style="yellow"), soft_wrap=not self._console.is_terminal)
 
     def _await_children_gone(self, uid: str) -> None:
@@ -250,16 +252,16 @@ class RunningScenario:
         ]
         names = {system["metadata"]["name"] for system in systems}
         deadline = time.monotonic() + CHILDREN_TIMEOUT_S
-        told = False
+        reported = False
         while any(_is_owned(self._kube.find(path), uid) for path in paths) or self._pods_of(systems):
             if time.monotonic() > deadline:
                 raise CliError(
                     f"the last run's systems ({', '.join(sorted(names))}) were not removed from namespace "
                     f"{self._namespace} within {CHILDREN_TIMEOUT_S:.0f} s: look at its pods, or use another"
                 )
-            if not told:
-                self._tell("Waiting until the last run's systems are gone.")
-                told = True
+            if not reported:
+                self._notify("Waiting until the last run's systems are gone.")
+                reported = True
             time.sleep(0.2)
 
     def _pods_of(self, systems: list[dict[str, Any]]) -> bool:
@@ -286,23 +288,23 @@ def _is_owned(obj: Document | None, uid: str) -> bool:
 class _Silence:
     """Tells of a silence once it is worth a line, again where its cause changes, and of its end."""
 
-    def __init__(self, tell: Callable[[str], None]) -> None:
-        self._tell = tell
-        self._told = ""
-        self._heard = time.monotonic()
+    def __init__(self, notify: Callable[[str], None]) -> None:
+        self._notify = notify
+        self._reported_cause = ""
+        self._last_contact = time.monotonic()
 
     def lasts_too_long(self, cause: str) -> bool:
-        silent_s = time.monotonic() - self._heard
-        if silent_s > SILENCE_TOLD_S and cause != self._told:
-            self._tell(f"Waiting: {cause}")
-            self._told = cause
+        silent_s = time.monotonic() - self._last_contact
+        if silent_s > SILENCE_NOTICE_S and cause != self._reported_cause:
+            self._notify(f"Waiting: {cause}")
+            self._reported_cause = cause
         return silent_s > OPERATOR_SILENCE_LIMIT_S
 
     def ends(self) -> None:
-        if self._told:
-            self._tell("The operator is responding again.")
-        self._told = ""
-        self._heard = time.monotonic()
+        if self._reported_cause:
+            self._notify("The operator is responding again.")
+        self._reported_cause = ""
+        self._last_contact = time.monotonic()
 
 
 def run_scenario(

@@ -42,7 +42,7 @@ def print_verdict(console: Console, verdict: VerdictDocument, out: Path, page: s
         print_heat(console, heat)
     for measured in verdict.tables:
         console.print(_table(measured.heads, measured.rows))
-    console.print(_numbers(verdict))
+    console.print(_statistics(verdict))
     for check in verdict.checks:
         mark, style = MARKS[check.result]
         line = Text(f"  {mark} ", style=style)
@@ -72,7 +72,7 @@ def _table(heads: Sequence[str], rows: Sequence[Sequence[str]]) -> Table:
     return table
 
 
-def _numbers(verdict: VerdictDocument) -> Table:
+def _statistics(verdict: VerdictDocument) -> Table:
     table = Table(box=None, show_header=False, padding=(0, 2))
     table.add_column(style="dim")
     table.add_column()

@@ -84,7 +84,7 @@ class SimulatedWorld:
         self._users: Users | None = None
         self._load_started_at: str | None = None
         self._deployed = False
-        self._heard: dict[str, int] = {}
+        self._event_cursors: dict[str, int] = {}
         self._history_complete = False
         self._verdict: Verdict | None = None
         self._judge_error = ""
@@ -153,8 +153,8 @@ class SimulatedWorld:
         if not self._deployed:
             return SystemSeen()
         waiting = [name for name in self.sim.machines if not self._knows_leader(name)]
-        said = f"{', '.join(waiting)} have no leader yet" if waiting else ""
-        return SystemSeen(exists=True, ready=not waiting, message=said)
+        waiting_message = f"{', '.join(waiting)} have no leader yet" if waiting else ""
+        return SystemSeen(exists=True, ready=not waiting, message=waiting_message)
 
     def _knows_leader(self, name: str) -> bool:
         process = self.sim.machines[name].process
@@ -208,8 +208,8 @@ class SimulatedWorld:
     def _record_events(self) -> None:
         for process in self.sim.processes():
             key = f"{process.machine.name}/{process.life}"
-            for number, event in process.watch.events.after(self._heard.get(key, 0), 10_000):
-                self._heard[key] = number
+            for number, event in process.watch.events.after(self._event_cursors.get(key, 0), 10_000):
+                self._event_cursors[key] = number
                 self.recorder.add_member_event(event)
 
     def _note_violation(self) -> None:

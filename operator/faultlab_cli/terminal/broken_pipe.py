@@ -14,7 +14,7 @@ class ReaderGone(Exception):
 
 
 @contextmanager
-def reader_gone_told() -> Iterator[None]:
+def detect_broken_pipe() -> Iterator[None]:
     """Raises ReaderGone for a pipe that closed in the block: typer would end the process with 1 too. What is
     left in buffers is then dropped, as the interpreter's own try at its end would complain."""
     try:

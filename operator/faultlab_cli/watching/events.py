@@ -20,7 +20,7 @@ from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.documents import Output, to_yaml
 from faultlab_cli.terminal.escaping import escape_json, single_line
 from faultlab_cli.watching.stream import KEPT_S, Connection, Feed, follow, until_now
-from faultlab_cli.watching.words import Teller
+from faultlab_cli.watching.words import MarkExtractor
 
 HOLD_S: Final = 0.4
 """Who follows gets each line so much later: what several tell of one moment comes out of order."""
@@ -30,11 +30,11 @@ Show = Callable[[Mark], None]
 
 def past(operator: OperatorPod, back_s: int, namespace: str | None, show: Show) -> None:
     """Shows what happened since then, in the order of time."""
-    teller: Teller | None = None
+    extractor: MarkExtractor | None = None
     marks: list[Mark] = []
     for change in until_now(Feed(follow(operator, back_s)), back_s):
-        teller = teller or Teller(change.at_ms, namespace)
-        marks += teller.tell(change)
+        extractor = extractor or MarkExtractor(change.at_ms, namespace)
+        marks += extractor.new_marks(change)
     for mark in sorted(marks, key=lambda each: each.at_ms):
         show(mark)
 
@@ -47,16 +47,16 @@ def following(
     trouble: Callable[[str], None],
 ) -> None:
     """The same, and whatever happens from then on, until it is interrupted."""
-    feed, teller, waiting = Feed(follow(operator, back_s)), None, InOrder(HOLD_S)
+    feed, extractor, waiting = Feed(follow(operator, back_s)), None, InOrder(HOLD_S)
     while True:
         for news in feed.take(HOLD_S / 4):
             if isinstance(news, Connection):
                 trouble(news.trouble)
                 continue
-            if teller is None and isinstance(news, Lab):
-                teller = Teller(news.at_ms, namespace)
-            if teller is not None:
-                waiting.add(teller.tell(news), time.monotonic())
+            if extractor is None and isinstance(news, Lab):
+                extractor = MarkExtractor(news.at_ms, namespace)
+            if extractor is not None:
+                waiting.add(extractor.new_marks(news), time.monotonic())
         for mark in waiting.ripe(time.monotonic()):
             show(mark)
 
@@ -76,7 +76,7 @@ def seconds_back(since: str) -> int:
     return ceil(seconds)
 
 
-def say_trouble(trouble: str) -> None:
+def print_trouble(trouble: str) -> None:
     """On standard error, so that it is none of the events."""
     typer.echo(f"No news: {single_line(trouble)}" if trouble else "Reconnected to the lab.", err=True)
 

@@ -122,8 +122,8 @@ def _title(system: System) -> Text:
     if system.ready:
         return line.append("serves", "green")
     # Some systems say so themselves.
-    said = single_line(system.message).removeprefix("not ready: ")
-    return line.append(f"not ready{': ' if said else ''}{said}", "yellow")
+    caption = single_line(system.message).removeprefix("not ready: ")
+    return line.append(f"not ready{': ' if caption else ''}{caption}", "yellow")
 
 
 class _Columns:
@@ -250,16 +250,16 @@ def _is_shown(fault: Fault, window: _Window) -> bool:
 
 
 def _fault_rows(fault: Fault, window: _Window) -> Iterator[_Row]:
-    said: str = "active" if fault.phase == "standing" else fault.phase
+    caption: str = "active" if fault.phase == "standing" else fault.phase
     if fault.phase == "standing" and fault.ends_ms is not None:
-        said = f"active, {max(fault.ends_ms - window.end_ms, 0) / 1000:.0f} s left"
+        caption = f"active, {max(fault.ends_ms - window.end_ms, 0) / 1000:.0f} s left"
     lane = Text(" " * window.slots)
     if fault.began_ms is not None and window.slots:
         begin = max(window.slot(fault.began_ms), 0)
         end = min(window.slot(fault.ended_ms or window.end_ms - 1) + 1, window.slots)
         lane = Text.assemble(" " * begin, (STANDS[0] * max(end - begin, 0), STANDS[1]))
     style = "bold magenta" if fault.phase == "standing" else "dim"
-    yield _Row(fault.kind, Text(said, style), lane)
+    yield _Row(fault.kind, Text(caption, style), lane)
     if fault.does and fault.phase == "standing":
         yield _Row("", Text(single_line(fault.does), "magenta"), Text())
 

@@ -54,7 +54,7 @@ def watch(operator: OperatorPod, console: Console, namespace: str | None = None)
                         trouble = news.trouble
                     else:
                         state.apply(news)
-                        clock.hear(news.at_ms)
+                        clock.synchronize(news.at_ms)
             lines = draw(state, clock.now_ms(), console.width) if state.at_ms else [Text("Connecting ...")]
             first = max(min(first, len(lines) - console.height + 1), 0)
             live.update(Group(*_page(lines, first, console.width, console.height, trouble)), refresh=True)
@@ -83,7 +83,7 @@ class Clock:
         self._back_ms = back_ms
         self._ahead_ms: float | None = None
 
-    def hear(self, at_ms: int) -> None:
+    def synchronize(self, at_ms: int) -> None:
         ahead_ms = at_ms - time.monotonic() * 1000
         self._ahead_ms = ahead_ms + self._back_ms if self._ahead_ms is None else max(self._ahead_ms, ahead_ms)
 

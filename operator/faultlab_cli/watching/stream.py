@@ -44,9 +44,9 @@ def follow(operator: OperatorPod, back_s: int) -> Iterator[News]:
 
     Raises CliError where another try cannot help: the operator has no such stream, or its world has ended.
     """
-    last, broken, heard = "", False, time.monotonic()
+    last, broken, last_contact = "", False, time.monotonic()
     while True:
-        missed_s = int(time.monotonic() - heard) + MARGIN_S if last else back_s
+        missed_s = int(time.monotonic() - last_contact) + MARGIN_S if last else back_s
         path = f"{PATH}?back={min(missed_s, KEPT_S)}"
         trouble = "the operator has ended the stream"
         try:
@@ -55,7 +55,7 @@ def follow(operator: OperatorPod, back_s: int) -> Iterator[News]:
                     last = event_id
                     if broken:
                         yield Connection("")
-                    broken, heard = False, time.monotonic()
+                    broken, last_contact = False, time.monotonic()
                     yield change
         except (OperatorAway, Unreachable) as error:
             trouble = str(error)

@@ -15,23 +15,23 @@ QUIET_MS: Final = 10_000
 """What a member says again sooner is left out: one that is cut off campaigns several times a second."""
 
 
-class Teller:
+class MarkExtractor:
     """Tells each thing once, however often the lab's state is sent."""
 
     def __init__(self, since_ms: int, namespace: str | None = None) -> None:
         """What happened before is left out, and what is of another namespace (None: nothing)."""
         self._since_ms = since_ms
         self._namespace = namespace
-        self._told: OrderedDict[tuple[str | None, str], int] = OrderedDict()
+        self._reported: OrderedDict[tuple[str | None, str], int] = OrderedDict()
 
-    def tell(self, change: Change) -> Iterator[Mark]:
+    def new_marks(self, change: Change) -> Iterator[Mark]:
         """What is new in it."""
         match change:
             case Lab():
                 for fault in change.faults:
-                    yield from self.tell(fault)
+                    yield from self.new_marks(fault)
                 for run in change.runs:
-                    yield from self.tell(run)
+                    yield from self.new_marks(run)
                 return
             case Fault():
                 namespace, found = namespace_of(change.id), list(marks_of_fault(change))
@@ -49,10 +49,10 @@ class Teller:
 
     def _is_new(self, mark: Mark) -> bool:
         key = (mark.of, mark.message)
-        last_ms = self._told.pop(key, None)
-        self._told[key] = max(mark.at_ms, last_ms or 0)
-        if len(self._told) > MOST_REMEMBERED:
-            self._told.popitem(last=False)
+        last_ms = self._reported.pop(key, None)
+        self._reported[key] = max(mark.at_ms, last_ms or 0)
+        if len(self._reported) > MOST_REMEMBERED:
+            self._reported.popitem(last=False)
         return last_ms is None or mark.at_ms > last_ms + (QUIET_MS if mark.member else 0)
 
 
@@ -65,14 +65,14 @@ def marks_of_fault(fault: Fault) -> Iterator[Mark]:
     """Each step of its life, under the names that runs' events have for them."""
     name = fault.id.rpartition("/")[2]
     does = f"{name} {fault.does}" if fault.does else f"{name} begins"
-    for event, at_ms, said in (
+    for event, at_ms, description in (
         ("Injected", fault.began_ms, does),
         ("EffectObserved", fault.observed_ms, f"probes prove that {name} is in effect"),
         ("Healed", fault.ended_ms, f"{name} healed"),
         ("HealVerified", fault.verified_ms, f"probes prove that {name} is healed"),
     ):
         if at_ms is not None:
-            yield Mark(at_ms, event, said, of=fault.id)
+            yield Mark(at_ms, event, description, of=fault.id)
     if fault.phase == "refused" and fault.at_ms:
         yield Mark(fault.at_ms, "Refused", f"{name} was refused: {fault.message}", of=fault.id)
 

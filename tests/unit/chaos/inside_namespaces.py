@@ -171,8 +171,8 @@ async def test_a_wish_that_loses_a_family_is_healed_in_that_family_at_once(node:
         b.datagram_socket() as receiver,
     ):
         for wanted, hears, hears6 in (
-            (wire.Deafness(b.ref, both.sources), False, True),
-            (wire.Deafness(b.ref, (), both.ipv6_sources), True, False),
+            (wire.DropRule(b.ref, both.sources), False, True),
+            (wire.DropRule(b.ref, (), both.ipv6_sources), True, False),
             (both, False, False),
         ):
             await node.put(OWNER, injection("families", wanted))
@@ -259,7 +259,7 @@ async def test_what_a_stopped_agent_was_told_is_done_later_only_if_it_is_still_v
 
 async def test_a_pod_that_is_not_here_is_not_applied_and_the_others_are(node: Node) -> None:
     a, b, _ = node.pods
-    stranger = wire.Deafness(wire.PodRef("faultlab", "demo-9", "containerd://" + "f" * 64), (a.address,))
+    stranger = wire.DropRule(wire.PodRef("faultlab", "demo-9", "containerd://" + "f" * 64), (a.address,))
     states = await node.put(OWNER, injection("partly", deaf(b, a), stranger))
     by_name = {state.pod.name: state for state in states}
     assert by_name["demo-1"].applied
@@ -300,7 +300,7 @@ async def test_the_address_of_the_node_or_of_no_pod_is_never_among_the_sources(
     node: Node, address: str
 ) -> None:
     b = node.pods[1]
-    wish = injection("kubelet", wire.Deafness(b.ref, (node.pods[0].address,), (address,)))
+    wish = injection("kubelet", wire.DropRule(b.ref, (node.pods[0].address,), (address,)))
     (state,) = await node.put(OWNER, wish)
     assert not state.applied
     assert address in state.message

@@ -25,7 +25,7 @@ from pyroute2.netlink.exceptions import NetlinkError
 
 from faultlab_chaos.agent.namespaces import NetworkNamespace
 from faultlab_chaos.contract import wire
-from faultlab_chaos.contract.wire import Deafness, PartitionInjection, PodRef, WantedInjections
+from faultlab_chaos.contract.wire import DropRule, PartitionInjection, PodRef, WantedInjections
 from faultlab_chaos.injectors import nftables
 from faultlab_chaos.injectors.partition.tables import Partitions
 
@@ -291,12 +291,12 @@ class Node:
             pod.end()
 
 
-def deaf(pod: Pod, *sources: Pod) -> Deafness:
+def deaf(pod: Pod, *sources: Pod) -> DropRule:
     """In both families."""
-    return Deafness(
+    return DropRule(
         pod.ref, tuple(source.address for source in sources), tuple(source.ipv6 for source in sources)
     )
 
 
-def injection(name: str, *deafnesses: Deafness, lease_ms: int = 5000) -> PartitionInjection:
-    return PartitionInjection(id=f"faultlab/{name}/uid", lease_ms=lease_ms, deaf=deafnesses)
+def injection(name: str, *rules: DropRule, lease_ms: int = 5000) -> PartitionInjection:
+    return PartitionInjection(id=f"faultlab/{name}/uid", lease_ms=lease_ms, deaf=rules)

@@ -2,7 +2,7 @@
 
 from prometheus_client.parser import text_string_to_metric_families
 
-from faultlab_chaos.agent.metrics import TYPES, Numbers
+from faultlab_chaos.agent.metrics import TYPES, Metrics
 from faultlab_chaos.contract.wire import (
     InjectionsStatus,
     InjectionState,
@@ -15,34 +15,34 @@ from faultlab_chaos.injectors import INJECTORS
 POD = PodRef("lab", "demo-0", "containerd://1")
 
 
-def shown(numbers: Numbers) -> dict[tuple[str, ...], float]:
-    families = text_string_to_metric_families(numbers.render().decode())
+def shown(metrics: Metrics) -> dict[tuple[str, ...], float]:
+    families = text_string_to_metric_families(metrics.render().decode())
     return {(each.name, *each.labels.values()): each.value for some in families for each in some.samples}
 
 
 def test_an_injection_counts_until_its_lease_is_over_or_its_owner_wants_it_no_more() -> None:
     now = [100.0]
-    numbers = Numbers(lambda: now[0])
+    metrics = Metrics(lambda: now[0])
     wanted = WantedInjections("operator", (ProcessInjection("a", 3000), ProcessInjection("b", 3000)))
     states = (InjectionState("a", "operator", POD, True), InjectionState("b", "operator", POD, False, "gone"))
 
-    numbers.took(wanted, InjectionsStatus(states), 0.01)
+    metrics.took(wanted, InjectionsStatus(states), 0.01)
 
     standing = ("faultlab_agent_injections", "process")
-    assert shown(numbers)[standing] == 1
-    assert shown(numbers)["faultlab_agent_injection_failures_total",] == 1
+    assert shown(metrics)[standing] == 1
+    assert shown(metrics)["faultlab_agent_injection_failures_total",] == 1
     now[0] += 3
-    assert shown(numbers)[standing] == 0
-    numbers.took(wanted, InjectionsStatus(states), 0.01)
-    numbers.took(WantedInjections("operator", ()), InjectionsStatus(()), 0.01)
-    assert shown(numbers)[standing] == 0
+    assert shown(metrics)[standing] == 0
+    metrics.took(wanted, InjectionsStatus(states), 0.01)
+    metrics.took(WantedInjections("operator", ()), InjectionsStatus(()), 0.01)
+    assert shown(metrics)[standing] == 0
 
 
 def test_an_answer_that_took_too_long_for_a_lease_is_seen() -> None:
-    numbers = Numbers()
+    metrics = Metrics()
     for seconds in (0.004, 0.2, 3.5):
-        numbers.took(WantedInjections("operator", ()), InjectionsStatus(()), seconds)
-    found = shown(numbers)
+        metrics.took(WantedInjections("operator", ()), InjectionsStatus(()), seconds)
+    found = shown(metrics)
     name = "faultlab_agent_apply_seconds"
     buckets = [found[f"{name}_bucket", bound] for bound in ("0.005", "0.1", "0.25", "3.0", "+Inf")]
     assert buckets == [1, 1, 2, 2, 3]

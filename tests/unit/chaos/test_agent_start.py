@@ -82,11 +82,11 @@ async def test_trials_wait_until_adopted_leases_are_renewed(monkeypatch: pytest.
     adopted = InjectionsStatus((InjectionState("cut", "lab", PodRef("", "", ""), True),))
     node = Mock()
     node.read.return_value = node.put.return_value = adopted
-    node.look.return_value = Capabilities("", "", ())
+    node.detect.return_value = Capabilities("", "", ())
     monkeypatch.setattr(server, "InjectionKeeper", lambda _: node)
     monkeypatch.setattr(server, "capabilities", node)
     app = server.Agent(Mock(), lambda: b"key", "", AsyncMock()).app()
     async with TestClient(TestServer(app), headers={"Authorization": "Bearer key"}) as client:
         assert (await client.put("/v1/injections", json={"owner": "lab", "injections": []})).ok
         assert (await client.get("/v1/capabilities")).ok
-    assert [name for name, *_ in node.method_calls if name in ("put", "look")] == ["put", "look"]
+    assert [name for name, *_ in node.method_calls if name in ("put", "detect")] == ["put", "detect"]

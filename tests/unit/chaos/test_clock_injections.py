@@ -21,11 +21,10 @@ from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import ClockInjection, InjectionState, PodRef, ProcessInjection
 from faultlab_chaos.errors import ContainerNotFound, KernelRefused
 from faultlab_chaos.injectors.clock import placement, probe, shifting
-from faultlab_chaos.injectors.clock.capability_checks import TRIALS
 from faultlab_chaos.injectors.clock.injector import ClockInjector
 from faultlab_chaos.injectors.clock.note import Note
 from faultlab_chaos.injectors.clock.probe import Clocks, Seen
-from faultlab_chaos.injectors.clock.trampoline import PATCH_BYTES, Detour, Settings, decode
+from faultlab_chaos.injectors.clock.trampoline import PATCH_BYTES, Settings, Trampoline, decode
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import NAME, PATIENCE_S
 from faultlab_chaos.tracing import memory
@@ -95,14 +94,14 @@ for steps in range(1, 100):
 """
 CORRECTED = """
 import sys
-glass = {"__name__": "glass"}
-exec(open(%r).read(), glass)
-told = glass["true_ns"]
+reader = {"__name__": "reader"}
+exec(open(%r).read(), reader)
+told = reader["true_ns"]
 def true_ns(clock):
     now = told(clock)
     return now if clock else now + now %% 1_000_000_000 // 200
-glass["true_ns"] = true_ns
-glass["main"]()
+reader["true_ns"] = true_ns
+reader["main"]()
 """
 """Looks at clocks while a time service speeds up the true wall clock by 5000 ppm, up to 5 ms."""
 
@@ -246,7 +245,7 @@ def test_a_wall_clock_jumps_for_one_container_alone_and_is_true_again_when_it_en
 
 
 def with_tail(free_bytes: int) -> bytes:
-    return placement.detour().pristine.rstrip(b"\0") + bytes(free_bytes)
+    return placement.trampoline().pristine.rstrip(b"\0") + bytes(free_bytes)
 
 
 def test_a_patch_goes_into_a_tail_of_0_to_2000_bytes_only_if_it_fits() -> None:
@@ -254,26 +253,26 @@ def test_a_patch_goes_into_a_tail_of_0_to_2000_bytes_only_if_it_fits() -> None:
     settings = Settings(tuple(range(12)), 1, 2, 3, 4)
     for free_bytes in range(2001):
         image = bytearray(with_tail(free_bytes))
-        detour = Detour(bytes(image))
-        if detour.tail is None:
+        trampoline = Trampoline(bytes(image))
+        if trampoline.tail is None:
             assert free_bytes < PATCH_BYTES + 32
         else:
-            assert image[detour.tail :].startswith(bytes(PATCH_BYTES))
-        offset = detour.tail or -(2**30)
-        writes = detour.writes(offset, settings, note)
+            assert image[trampoline.tail :].startswith(bytes(PATCH_BYTES))
+        offset = trampoline.tail or -(2**30)
+        writes = trampoline.writes(offset, settings, note)
         assert decode(writes.pop(offset)) == (settings, note)
         for at, jump in writes.items():
             image[at : at + len(jump)] = jump
-        assert detour.offset_in(bytes(image)) == offset
+        assert trampoline.offset_in(bytes(image)) == offset
 
 
 @pytest.mark.parametrize("free_bytes", [0, PATCH_BYTES - 1, PATCH_BYTES + 32, 2000])
 def test_a_clock_is_shifted_whatever_the_tail_and_the_length_of_names(
     free_bytes: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    real = placement.detour()
-    monkeypatch.setattr(real, "tail", Detour(with_tail(free_bytes)[: len(real.pristine)]).tail)
-    TRIALS["clock"].attempt()
+    real = placement.trampoline()
+    monkeypatch.setattr(real, "tail", Trampoline(with_tail(free_bytes)[: len(real.pristine)]).tail)
+    ClockInjector.trials["clock"].attempt()
 
 
 @pytest.mark.usefixtures("strict_kernel")
@@ -295,7 +294,7 @@ def test_where_only_a_tracer_may_write_code_pages_are_mapped_once_and_renewals_s
             addresses.add(patch.address)
         agent.undo()
     assert len(addresses) == 1
-    assert vdso_of(process).image == placement.detour().pristine
+    assert vdso_of(process).image == placement.trampoline().pristine
 
 
 @pytest.mark.usefixtures("strict_kernel")
@@ -339,9 +338,9 @@ def test_pages_are_not_mapped_where_heap_or_stack_grow_or_beyond_a_jump() -> Non
 def test_a_shift_is_seen_while_a_time_service_corrects_the_true_clock(
     program: Program, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    script = tmp_path / "glass.py"
-    script.write_text(CORRECTED % str(probe.GLASS))
-    monkeypatch.setattr(probe, "GLASS", script)
+    script = tmp_path / "reader.py"
+    script.write_text(CORRECTED % str(probe.READER))
+    monkeypatch.setattr(probe, "READER", script)
     with injector(program.process.pid) as agent:
         agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])
         assert [one(agent.standing()).message for _ in range(3)] == [""] * 3
@@ -377,11 +376,13 @@ def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
         agent.apply("lab", [drift])
         vdso = vdso_of(program.process.pid)
         with Holder(PATIENCE_S).still(Container(POD.name, vdso.process, started_ticks(vdso.process))) as hold:
-            originals = placement.detour().originals
+            originals = placement.trampoline().originals
             hold.write(vdso.process, {vdso.address + at: code for at, code in originals.items()})
         assert one(agent.standing()).message == "its wall clock is not shifted"
         sped_up = Clocks(wall=Seen(0, 5000), monotonic=Seen(0, 0))
-        monkeypatch.setattr(probe.Glass, "look", lambda _, processes: dict.fromkeys(processes, sped_up))
+        monkeypatch.setattr(
+            probe.ClockProbe, "read_clocks", lambda _, processes: dict.fromkeys(processes, sped_up)
+        )
         assert one(agent.standing()).message == "its wall clock is not shifted"
 
 
@@ -470,7 +471,7 @@ def test_a_clock_has_one_fault_and_a_monotonic_one_is_never_turned_back(program:
 def test_the_trial_fails_where_the_real_injector_has_no_effect(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shifting, "shift", lambda *_: None)
     with pytest.raises(KernelRefused, match="its wall clock"):
-        TRIALS["clock"].attempt()
+        ClockInjector.trials["clock"].attempt()
 
 
 def wheel(name: str) -> str:
@@ -541,9 +542,9 @@ def test_the_shipped_code_is_what_its_source_gives(tmp_path: Path) -> None:
     compiler, objcopy = shutil.which("cc"), shutil.which("objcopy")
     if compiler is None or objcopy is None:
         pytest.skip("no compiler here")
-    source = (CLOCK / "detour.c").read_text()
-    flags = source.partition("   cc ")[2].partition("-c detour.c")[0].replace("*", "").split()
-    made, code = tmp_path / "detour.o", tmp_path / "detour.bin"
-    subprocess.run([compiler, *flags, "-c", CLOCK / "detour.c", "-o", made], check=True)
+    source = (CLOCK / "trampoline.c").read_text()
+    flags = source.partition("   cc ")[2].partition("-c trampoline.c")[0].replace("*", "").split()
+    made, code = tmp_path / "trampoline.o", tmp_path / "trampoline.bin"
+    subprocess.run([compiler, *flags, "-c", CLOCK / "trampoline.c", "-o", made], check=True)
     subprocess.run([objcopy, "-O", "binary", "-j", ".text", made, code], check=True)
-    assert code.read_bytes() == (CLOCK / "detour.bin").read_bytes()
+    assert code.read_bytes() == (CLOCK / "trampoline.bin").read_bytes()

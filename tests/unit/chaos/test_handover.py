@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from faultlab_chaos.agent.handover import ApiServer, Successor, find_successor
+from faultlab_chaos.agent.handover import ApiServer, Handover, check_handover
 
 DAEMON_SET = "/apis/apps/v1/namespaces/lab/daemonsets/faultlab-agent"
 NAMESPACE = "/api/v1/namespaces/lab"
@@ -52,31 +52,31 @@ REFUSED = {"kind": "Status", "status": "Failure"}
 
 
 @pytest.mark.parametrize(
-    ("daemon_set", "namespace", "successor"),
+    ("daemon_set", "namespace", "handover"),
     [
-        ((200, STANDS), (200, STANDS), Successor.COMES),
-        ((200, ENDS), (200, STANDS), Successor.NONE),
-        ((404, REFUSED), (200, STANDS), Successor.NONE),
-        ((401, REFUSED), (401, REFUSED), Successor.UNKNOWN),
-        ((403, REFUSED), (403, REFUSED), Successor.NONE),
-        ((200, STANDS), (200, ENDS), Successor.NONE),
-        ((200, STANDS), (404, REFUSED), Successor.NONE),
-        ((200, STANDS), (403, REFUSED), Successor.COMES),
-        ((200, STANDS), (500, REFUSED), Successor.COMES),
-        ((500, REFUSED), (200, STANDS), Successor.UNKNOWN),
-        ((503, []), (200, STANDS), Successor.UNKNOWN),
-        ((503, []), (200, ENDS), Successor.NONE),
+        ((200, STANDS), (200, STANDS), Handover.EXPECTED),
+        ((200, ENDS), (200, STANDS), Handover.NONE),
+        ((404, REFUSED), (200, STANDS), Handover.NONE),
+        ((401, REFUSED), (401, REFUSED), Handover.UNKNOWN),
+        ((403, REFUSED), (403, REFUSED), Handover.NONE),
+        ((200, STANDS), (200, ENDS), Handover.NONE),
+        ((200, STANDS), (404, REFUSED), Handover.NONE),
+        ((200, STANDS), (403, REFUSED), Handover.EXPECTED),
+        ((200, STANDS), (500, REFUSED), Handover.EXPECTED),
+        ((500, REFUSED), (200, STANDS), Handover.UNKNOWN),
+        ((503, []), (200, STANDS), Handover.UNKNOWN),
+        ((503, []), (200, ENDS), Handover.NONE),
     ],
 )
 async def test_a_successor_comes_while_the_daemon_set_and_its_namespace_stand(
     served: tuple[FakeApi, ApiServer],
     daemon_set: tuple[int, Any],
     namespace: tuple[int, Any],
-    successor: Successor,
+    handover: Handover,
 ) -> None:
     fake, api = served
     fake.answers = {DAEMON_SET: daemon_set, NAMESPACE: namespace}
-    assert await find_successor(api) is successor
+    assert await check_handover(api) is handover
     assert fake.tokens == {"Bearer a-token"}
 
 
@@ -87,17 +87,17 @@ async def test_an_api_server_that_is_slow_is_not_waited_for(
     fake, api = served
     fake.silent = {silent}
     began = asyncio.get_running_loop().time()
-    assert await find_successor(api, within_s=0.2) is Successor.UNKNOWN
+    assert await check_handover(api, within_s=0.2) is Handover.UNKNOWN
     assert asyncio.get_running_loop().time() - began < 1.0
 
 
 async def test_nobody_listening_and_a_missing_certificate_are_no_answer(tmp_path: Path) -> None:
     for url in ("http://127.0.0.1:9", "https://127.0.0.1:9"):
-        assert await find_successor(ApiServer(url, "lab", "faultlab-agent", tmp_path)) is Successor.UNKNOWN
+        assert await check_handover(ApiServer(url, "lab", "faultlab-agent", tmp_path)) is Handover.UNKNOWN
 
 
 async def test_outside_a_pod_nobody_can_be_asked(tmp_path: Path) -> None:
-    assert await find_successor(ApiServer.of_this_pod("faultlab-agent", {}, tmp_path)) is Successor.UNKNOWN
+    assert await check_handover(ApiServer.of_this_pod("faultlab-agent", {}, tmp_path)) is Handover.UNKNOWN
 
 
 def test_the_server_is_found_as_kubelet_tells_it(tmp_path: Path) -> None:

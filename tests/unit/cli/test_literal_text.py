@@ -47,7 +47,7 @@ def test_the_title_of_a_run_is_not_markup() -> None:
 
 def test_plain_output_and_errors_are_escaped(capsys: pytest.CaptureFixture[str]) -> None:
     Plain().print(TYPED)
-    main._tell(CliError(TYPED))
+    main._print_error(CliError(TYPED))
     assert tuple(capsys.readouterr()) == (f"{SHOWN}\n", f"faultlab: {SHOWN}\n")
     assert cell("a\nb") == r"a\nb"
 

@@ -103,7 +103,7 @@ class Lab:
 @pytest.fixture
 def lab(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Lab:
     monkeypatch.setattr(module, "POLL_S", 0.001)
-    monkeypatch.setattr(module, "SILENCE_TOLD_S", -1.0)
+    monkeypatch.setattr(module, "SILENCE_NOTICE_S", -1.0)
     return Lab(cluster)
 
 

@@ -37,7 +37,7 @@ from faultlab_cli.watching.picture import draw
 from faultlab_cli.watching.screen import Clock, keyboard
 from faultlab_cli.watching.state import LabState, condition_of, in_namespace
 from faultlab_cli.watching.stream import Connection, Feed, follow, until_now
-from faultlab_cli.watching.words import QUIET_MS, Teller
+from faultlab_cli.watching.words import QUIET_MS, MarkExtractor
 
 SYSTEM, LOAD, FAULT = "Kind/ns/demo", "LoadTest/ns/demo", "Cut/ns/cut-1"
 NOW_MS = 1_760_000_100_000
@@ -193,21 +193,23 @@ def test_an_empty_lab_says_how_to_begin() -> None:
 
 
 def test_each_step_is_told_once_however_often_the_state_is_sent() -> None:
-    teller = Teller(since_ms=10)
+    extractor = MarkExtractor(since_ms=10)
     standing = Fault(0, FAULT, "Cut", "standing", "cuts demo-0", began_ms=20)
     run = Run(0, "u", "ns", "try", phases=(PhaseSpan("Deploy", 5), PhaseSpan("Fault", 15)))
-    told = [mark.message for mark in teller.tell(Lab(10, faults=(standing,), runs=(run,)))]
+    told = [mark.message for mark in extractor.new_marks(Lab(10, faults=(standing,), runs=(run,)))]
     assert told == ["cut-1 cuts demo-0", "try: phase Fault"], "Deploy was before"
     healed = msgspec.structs.replace(standing, phase="over", ended_ms=30)
-    assert [mark.event for mark in teller.tell(healed)] == ["Healed"]
-    assert not list(teller.tell(Lab(40, faults=(healed,), runs=(run,))))
+    assert [mark.event for mark in extractor.new_marks(healed)] == ["Healed"]
+    assert not list(extractor.new_marks(Lab(40, faults=(healed,), runs=(run,))))
 
 
 def test_what_a_member_says_all_the_time_is_told_again_only_after_a_silence() -> None:
-    teller = Teller(0)
+    extractor = MarkExtractor(0)
 
     def heard(at_ms: int) -> bool:
-        return bool(list(teller.tell(Mark(at_ms, "ElectionStarted", "demo-0 campaigns", member="demo-0"))))
+        return bool(
+            list(extractor.new_marks(Mark(at_ms, "ElectionStarted", "demo-0 campaigns", member="demo-0")))
+        )
 
     assert [heard(each) for each in (1, 5000, 12_000, 12_001 + QUIET_MS)] == [True, False, False, True]
 
@@ -249,10 +251,10 @@ def test_the_terminal_is_left_as_it_was_and_no_early_key_is_lost(monkeypatch: py
 
 def test_time_goes_on_from_the_present_also_where_nothing_has_happened_since() -> None:
     clock = Clock(back_ms=120_000)
-    clock.hear(NOW_MS - 120_000)
-    clock.hear(NOW_MS - 90_000)
+    clock.synchronize(NOW_MS - 120_000)
+    clock.synchronize(NOW_MS - 90_000)
     assert NOW_MS - 1 <= clock.now_ms() < NOW_MS + 5_000
-    clock.hear(NOW_MS + 10_000)
+    clock.synchronize(NOW_MS + 10_000)
     assert clock.now_ms() >= NOW_MS + 9_999
 
 
@@ -266,10 +268,12 @@ def test_top_shows_one_namespace_with_the_faults_that_hit_it() -> None:
 
 
 def test_events_name_their_namespace() -> None:
-    console, teller = Console(color_system=None), Teller(0)
+    console, extractor = Console(color_system=None), MarkExtractor(0)
     with console.capture() as captured:
         for namespace in ("a", "b"):
-            (mark,) = teller.tell(Mark(NOW_MS, "Started", "demo-0 started", of=f"Kind/{namespace}/demo"))
+            (mark,) = extractor.new_marks(
+                Mark(NOW_MS, "Started", "demo-0 started", of=f"Kind/{namespace}/demo")
+            )
             printer(console, namespaces=True)(mark)
     assert [line.split()[1] for line in captured.get().splitlines()] == ["a", "b"]
 

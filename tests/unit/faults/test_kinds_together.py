@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 import pytest
 from pydantic import Field
 
-from faultlab_chaos.contract.wire import Deafness, PartitionInjection
+from faultlab_chaos.contract.wire import DropRule, PartitionInjection
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS, FaultKind, Proof, Scope, Verb
@@ -38,7 +38,7 @@ def _choose(nap: Nap, scope: Scope, _others: tuple[Nap, ...]) -> None:
 
 
 def _injections(nap: Nap, pods: Mapping[str, PodAt]) -> dict[str, Any]:
-    return {at.node: PartitionInjection(nap.id, LEASE_MS, (Deafness(at.ref, ()),)) for at in pods.values()}
+    return {at.node: PartitionInjection(nap.id, LEASE_MS, (DropRule(at.ref, ()),)) for at in pods.values()}
 
 
 async def _prove(agents: Any, nap: Nap, scope: Scope, stands: bool) -> Proof:

@@ -1,20 +1,22 @@
 """Finds out whether this node can shift clocks, by shifting one."""
 
+from collections.abc import Callable
 from contextlib import closing
 from typing import Final
 
+from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.contract.wire import ClockInjection
 from faultlab_chaos.errors import KernelRefused
-from faultlab_chaos.injectors.contract import Trial
+from faultlab_chaos.injectors.contract import Injector, Trial
 from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, injected, running_subject
+
+_Factory = Callable[[ContainerFinder, float], Injector[ClockInjection]]
 
 _HOUR_S: Final = 3600
 
 
-def _clock() -> None:
-    from faultlab_chaos.injectors.clock.injector import ClockInjector  # It imports TRIALS.
-
-    with running_subject() as subject, closing(ClockInjector(subject, PATIENCE_S)) as injector:
+def _clock(create: _Factory) -> None:
+    with running_subject() as subject, closing(create(subject, PATIENCE_S)) as injector:
         with injected(injector, ClockInjection(NAME, LEASE_MS, (POD,), jump_ms=_HOUR_S * 1000)):
             _expect(subject.clock_offset_s(), _HOUR_S)
         _expect(subject.clock_offset_s(), 0)
@@ -25,4 +27,6 @@ def _expect(offset_s: float, expected_s: int) -> None:
         raise KernelRefused(f"the test process's clock was {offset_s:.0f} s ahead: expected {expected_s} s")
 
 
-TRIALS: Final = {"clock": Trial("ClockFault: shift the clocks of running processes", _clock)}
+def checks(create: _Factory) -> dict[str, Trial]:
+    """Returns the checks by capability. Each one that needs an injector gets its own from `create`."""
+    return {"clock": Trial("ClockFault: shift the clocks of running processes", lambda: _clock(create))}

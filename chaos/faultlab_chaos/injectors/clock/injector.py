@@ -17,9 +17,9 @@ from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.contract.wire import ClockInjection, InjectionState, PodRef
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, KernelRefused, RequestRefused
 from faultlab_chaos.injectors.clock import shifting
-from faultlab_chaos.injectors.clock.capability_checks import TRIALS
+from faultlab_chaos.injectors.clock.capability_checks import checks
 from faultlab_chaos.injectors.clock.note import Note, digest
-from faultlab_chaos.injectors.clock.probe import Clocks, Glass
+from faultlab_chaos.injectors.clock.probe import ClockProbe, Clocks
 from faultlab_chaos.injectors.contract import Trial
 from faultlab_chaos.tracing.holds import Holder
 from faultlab_chaos.tracing.worker import started_ticks
@@ -63,13 +63,13 @@ class _Shift:
 class ClockInjector:
     """See `Injector`."""
 
-    trials: ClassVar[dict[str, Trial]] = TRIALS
+    trials: ClassVar[dict[str, Trial]] = checks(lambda finder, patience_s: ClockInjector(finder, patience_s))
 
     def __init__(self, finder: ContainerFinder, patience_s: float | None = None) -> None:
         """`patience_s` replaces the short timeouts that keep other faults' leases from running out."""
         self._finder = finder
         self._holder = Holder(patience_s)
-        self._glass = Glass(patience_s)
+        self._probe = ClockProbe(patience_s)
         self._shifts: dict[_Key, _Shift] = {}
         self._ended: dict[_Key, _Shift] = {}
         self._adopted = False
@@ -92,7 +92,7 @@ class ClockInjector:
         for key in [key for key in self._shifts if key[0] == digest(owner) and key not in wanted]:
             self._end(key)
         if wishes:
-            self._glass.warm()
+            self._probe.warm()
         found = self._finder.find({_alone(pod) for wish in wishes for pod in wish.pods})
         return [self._shift(owner, wish, pod, found[_alone(pod)]) for wish in wishes for pod in wish.pods]
 
@@ -101,7 +101,7 @@ class ClockInjector:
         now = time.monotonic_ns()
         shifts = [shift for shift in self._shifts.values() if shift.until - now >= 1_000_000]
         ended = list(self._ended.values())
-        seen = self._look({shift.container for shift in (*shifts, *ended)})
+        seen = self._read_clocks({shift.container for shift in (*shifts, *ended)})
         states = [
             _state(shift.names, _differs(shift, seen, _as_wished), (shift.until - now) // 1_000_000)
             for shift in shifts
@@ -121,7 +121,7 @@ class ClockInjector:
         self._ended = {key: shift for key, shift in self._ended.items() if shift.until > old}
         self._holder.warm()
         if self._shifts:
-            self._glass.warm()
+            self._probe.warm()
 
     def undo(self) -> None:
         for key in list(self._shifts):
@@ -129,7 +129,7 @@ class ClockInjector:
 
     def close(self) -> None:
         self._holder.close()
-        self._glass.close()
+        self._probe.close()
 
     def _adopt(self) -> None:
         for container in self._finder.running():
@@ -183,11 +183,11 @@ class ClockInjector:
         shift.until = time.monotonic_ns()
         self._ended[key] = shift
 
-    def _look(self, containers: set[Container]) -> dict[Container, Clocks | str]:
+    def _read_clocks(self, containers: set[Container]) -> dict[Container, Clocks | str]:
         """What their clocks say, or why they cannot be read; without those that have ended."""
         running = {container.pid: container for container in containers if _runs(container)}
         try:
-            clocks = self._glass.look(list(running))
+            clocks = self._probe.read_clocks(list(running))
         except KernelRefused as error:
             return dict.fromkeys(running.values(), str(error))
         return {each: clocks.get(pid, "its clocks cannot be read") for pid, each in running.items()}

@@ -1,4 +1,4 @@
-"""The note stored next to the detour, from which a later agent learns whose shift it is. Pure."""
+"""The note stored next to the trampoline, from which a later agent learns whose shift it is. Pure."""
 
 import hashlib
 import struct

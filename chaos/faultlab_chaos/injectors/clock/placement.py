@@ -1,4 +1,4 @@
-"""Finds the detour in a process, or makes room for it.
+"""Finds the trampoline in a process, or makes room for it.
 
 It goes into the vDSO's tail if it fits and the agent may write there. Otherwise the tracer maps two pages:
 the settings end the first, which is writable, and the code begins the second. Either way a renewal needs no
@@ -14,7 +14,13 @@ from typing import Final, NamedTuple
 
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.clock.note import Note
-from faultlab_chaos.injectors.clock.trampoline import PATCH_BYTES, SETTINGS_BYTES, Detour, Settings, decode
+from faultlab_chaos.injectors.clock.trampoline import (
+    PATCH_BYTES,
+    SETTINGS_BYTES,
+    Settings,
+    Trampoline,
+    decode,
+)
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.holds import Hold
 from faultlab_chaos.tracing.memory import Region
@@ -22,12 +28,12 @@ from faultlab_chaos.tracing.vdso import Vdso, is_writable, section_headers, vdso
 
 MACHINE: Final = "x86_64"
 _REACH: Final = 2**31 - 2**20
-"""How far a relative jump goes, less a margin for the sizes of the vDSO and the detour."""
+"""How far a relative jump goes, less a margin for the sizes of the vDSO and the trampoline."""
 _USER_SPACE_END: Final = 2**47 - PAGESIZE
 
 
 class Patch(NamedTuple):
-    """The detour as it is in one process."""
+    """The trampoline as it is in one process."""
 
     address: int
     content: bytes
@@ -36,17 +42,17 @@ class Patch(NamedTuple):
 
 
 @cache
-def detour() -> Detour:
+def trampoline() -> Trampoline:
     """For this node's kernel. Raises KernelRefused where clocks cannot be shifted."""
     machine = os.uname().machine
     if machine != MACHINE:
         raise KernelRefused(f"clocks can only be shifted on {MACHINE}, and this node is {machine}")
-    return Detour(vdso_of(os.getpid()).image)
+    return Trampoline(vdso_of(os.getpid()).image)
 
 
 def installed(vdso: Vdso) -> Patch | None:
-    """The detour that its clock_gettime jumps to, if any. Raises KernelRefused if that is foreign code."""
-    offset = detour().offset_in(vdso.image)
+    """Finds the trampoline that clock_gettime jumps to, if any. Raises KernelRefused for foreign code."""
+    offset = trampoline().offset_in(vdso.image)
     if offset is None:
         return None
     patch = _read(vdso, vdso.address + offset)
@@ -56,8 +62,8 @@ def installed(vdso: Vdso) -> Patch | None:
 
 
 def allocate(hold: Hold, vdso: Vdso) -> int:
-    """An address for the detour in a stopped process. Raises KernelRefused."""
-    tail = detour().tail
+    """An address for the trampoline in a stopped process. Raises KernelRefused."""
+    tail = trampoline().tail
     if tail is not None and is_writable():
         return vdso.address + tail
     regions = memory.regions(vdso.process)
@@ -90,6 +96,6 @@ def free_address(regions: Sequence[Region], near: int) -> int:
 
 def _read(vdso: Vdso, address: int) -> Patch | None:
     content = memory.read(vdso.process, address, PATCH_BYTES)
-    if not content.startswith(detour().code(address - vdso.address), SETTINGS_BYTES):
+    if not content.startswith(trampoline().code(address - vdso.address), SETTINGS_BYTES):
         return None
     return Patch(address, content, *decode(content))

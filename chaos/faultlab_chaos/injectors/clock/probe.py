@@ -15,7 +15,7 @@ from faultlab_chaos.injectors.clock.placement import installed
 from faultlab_chaos.injectors.clock.trampoline import CLOCK_GETTIME, ORIGINAL
 from faultlab_chaos.tracing.vdso import vdso_of
 
-GLASS: Final = Path(__file__).with_name("vdso_reader.py")
+READER: Final = Path(__file__).with_name("vdso_reader.py")
 PATIENCE_S: Final = 0.6
 """It takes 20 ms and one more for each process, and 50 to start."""
 
@@ -36,7 +36,7 @@ class Clocks(NamedTuple):
     monotonic: Seen
 
 
-class Glass:
+class ClockProbe:
     """To look through, at any number of processes at once. Not for two threads at once."""
 
     def __init__(self, patience_s: float | None = None) -> None:
@@ -48,10 +48,10 @@ class Glass:
         """Has it started, and does not wait until it is ready."""
         if self._process is None or self._process.poll() is not None:
             self.close()
-            command = [sys.executable, "-IS", str(GLASS), str(ORIGINAL), str(CLOCK_GETTIME)]
+            command = [sys.executable, "-IS", str(READER), str(ORIGINAL), str(CLOCK_GETTIME)]
             self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
-    def look(self, processes: Collection[int]) -> dict[int, Clocks]:
+    def read_clocks(self, processes: Collection[int]) -> dict[int, Clocks]:
         """What the clocks of these processes say; without those that cannot be looked into.
 
         Raises KernelRefused when nothing can be seen now.
@@ -62,7 +62,7 @@ class Glass:
         until = time.monotonic() + self._patience_s
         if not self._ready:
             # One that is slow to start is not ended for it: the next would be as slow.
-            self._ready = bool(self._hear(until))
+            self._ready = bool(self._read_line(until))
             if not self._ready:
                 raise KernelRefused(
                     "clocks cannot be read yet: the process that reads them is still starting"
@@ -72,14 +72,14 @@ class Glass:
         try:
             self._process.stdin.write(json.dumps(_patches(processes)).encode() + b"\n")
             self._process.stdin.flush()
-            line = self._hear(until)
+            line = self._read_line(until)
         except BrokenPipeError:
             line = b""
         if not line:
             self.close()
             raise KernelRefused(f"clocks could not be read within {self._patience_s:g} s")
-        told = json.loads(line).items()
-        return {int(process): Clocks(Seen(*seen["0"]), Seen(*seen["1"])) for process, seen in told}
+        readings = json.loads(line).items()
+        return {int(process): Clocks(Seen(*seen["0"]), Seen(*seen["1"])) for process, seen in readings}
 
     def close(self) -> None:
         if self._process is not None:
@@ -87,7 +87,7 @@ class Glass:
             self._process.communicate()
             self._process, self._ready = None, False
 
-    def _hear(self, until: float) -> bytes:
+    def _read_line(self, until: float) -> bytes:
         """The next line; empty if none comes in time, or the process has ended."""
         assert self._process is not None
         assert self._process.stdout is not None

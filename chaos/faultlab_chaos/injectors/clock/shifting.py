@@ -12,7 +12,7 @@ from typing import Final
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.clock.note import Note
-from faultlab_chaos.injectors.clock.placement import Patch, allocate, detour, installed
+from faultlab_chaos.injectors.clock.placement import Patch, allocate, installed, trampoline
 from faultlab_chaos.injectors.clock.trampoline import (
     CLOCKS,
     MONOTONIC,
@@ -78,11 +78,13 @@ def end(holder: Holder, container: Container, note: Note) -> None:
         # Only the jumps are removed: a thread may still return into the code from a signal handler.
         with holder.still(container) as hold:
             for vdso in _expire(container, note):
-                hold.write(vdso.process, {vdso.address + at: code for at, code in detour().originals.items()})
+                hold.write(
+                    vdso.process, {vdso.address + at: code for at, code in trampoline().originals.items()}
+                )
 
 
 def _expire(container: Container, note: Note) -> list[Vdso]:
-    """Moves the deadline to now; returns the processes that no longer need the detour."""
+    """Moves the deadline to now; returns the processes that no longer need the trampoline."""
     done = []
     for vdso, patch in _patches(container):
         if patch is None or patch.note != note:
@@ -137,10 +139,10 @@ def _write(hold: Hold, vdso: Vdso, note: Note, until: int) -> None:
     patch = installed(vdso)
     for thread in Path(f"/proc/{vdso.process}/task").iterdir():
         at = _place_of(thread)
-        in_detour = patch is not None and (
+        in_trampoline = patch is not None and (
             0 <= at - vdso.address < len(vdso.image) or 0 <= at - patch.address < PATCH_BYTES
         )
-        if in_detour or detour().is_between(at - vdso.address):
+        if in_trampoline or trampoline().is_between(at - vdso.address):
             raise _Reading(f"process {vdso.process} reads its clock all the time")
     address = allocate(hold, vdso) if patch is None else patch.address
     now = time.monotonic_ns()
@@ -149,19 +151,19 @@ def _write(hold: Hold, vdso: Vdso, note: Note, until: int) -> None:
     ahead = 0 if patch is None else patch.settings.ahead(now)
     if note.monotonic and (patch is None or patch.note != note):
         ahead += note.jump_ms * 1_000_000
-    writes = detour().writes(address - vdso.address, _settings(note, now, ahead).lasting(until), note)
+    writes = trampoline().writes(address - vdso.address, _settings(note, now, ahead).lasting(until), note)
     hold.write(vdso.process, {vdso.address + at: content for at, content in writes.items()})
 
 
 def _place_of(thread: Path) -> int:
     """Where a thread that stands still will go on."""
     try:
-        said = (thread / "syscall").read_text().split()
+        syscall_fields = (thread / "syscall").read_text().split()
     except OSError as error:
         raise KernelRefused(f"cannot find out where thread {thread.name} is: {error.strerror}") from error
-    if said[0] == "running":
+    if syscall_fields[0] == "running":
         raise _Reading(f"thread {thread.name} is still running")
-    return int(said[-1], 16)
+    return int(syscall_fields[-1], 16)
 
 
 def _settings(note: Note, now: int, ahead: int) -> Settings:
@@ -184,10 +186,10 @@ def _from_monotonic(clock: int) -> int:
     precise = {5: time.CLOCK_REALTIME, 6: time.CLOCK_MONOTONIC}.get(clock, clock)
     if precise == time.CLOCK_MONOTONIC:
         return 0
-    looks = []
+    samples = []
     for _ in range(5):
         before = time.monotonic_ns()
-        told = time.clock_gettime_ns(precise)
+        reading = time.clock_gettime_ns(precise)
         after = time.monotonic_ns()
-        looks.append((after - before, told - (before + after) // 2))
-    return min(looks)[1]
+        samples.append((after - before, reading - (before + after) // 2))
+    return min(samples)[1]

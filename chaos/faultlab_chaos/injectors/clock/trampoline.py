@@ -1,6 +1,6 @@
-"""How a process is told another time: its vDSO's functions make a detour by code of ours. Pure.
+"""How a process is told another time: its vDSO's functions jump to our code. Pure.
 
-A patch consists of the settings, the code (`detour.c`) that reads them at every call, and a note that says
+A patch holds the settings, the code (`trampoline.c`) that reads them at every call, and a note that says
 whose it is. The settings include a deadline, so the shift ends by itself. Offsets are relative to the start
 of the vDSO, and may lie outside it.
 """
@@ -13,7 +13,7 @@ from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.clock.note import NOTE_BYTES, Note
 from faultlab_chaos.tracing.vdso import functions
 
-CODE: Final = Path(__file__).with_name("detour.bin").read_bytes()
+CODE: Final = Path(__file__).with_name("trampoline.bin").read_bytes()
 WALL: Final = (0, 5, 11)
 """CLOCK_REALTIME, its coarse one, CLOCK_TAI."""
 MONOTONIC: Final = (1, 4, 6, 7)
@@ -37,7 +37,7 @@ _MOVABLE: Final = (
 
 
 class Settings(NamedTuple):
-    """As `struct settings` in `detour.c` has them; times in ns."""
+    """As `struct settings` in `trampoline.c` has them; times in ns."""
 
     shown: tuple[int, ...]
     """By clock id, what it was to say at `began`; 0: it is not shifted."""
@@ -68,7 +68,7 @@ class Settings(NamedTuple):
         return self._replace(span=until - self.began, left=left)
 
 
-class Detour:
+class Trampoline:
     """The machine code for the vDSO of this kernel."""
 
     def __init__(self, pristine: bytes) -> None:

@@ -22,7 +22,7 @@ CLOCKS = (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC)
 LOOK_S = 0.02
 TRIES = 40
 
-Look = dict[int, tuple[int, int, int]]
+Sample = dict[int, tuple[int, int, int]]
 """By clock id: the true monotonic time, how far the clock is ahead of that, and of the true one of its
 kind."""
 
@@ -30,42 +30,42 @@ Reader = Callable[[int], int]
 """Clock id -> its time in ns."""
 
 _libc = ctypes.CDLL(None)
-_told = (ctypes.c_long * 2)()
+_timespec = (ctypes.c_long * 2)()
 
 
 def true_ns(clock: int) -> int:
-    """By the kernel itself: libc's `syscall` makes no detour."""
-    _libc.syscall(CLOCK_GETTIME, clock, _told)
-    return _told[0] * 1_000_000_000 + _told[1]
+    """By the kernel itself: libc's `syscall` bypasses the vDSO."""
+    _libc.syscall(CLOCK_GETTIME, clock, _timespec)
+    return _timespec[0] * 1_000_000_000 + _timespec[1]
 
 
 def ahead(read: Reader, clock: int, true_clock: int) -> tuple[int, int]:
     """What the true clock says, and how far the shown one is ahead of it, in ns: of many looks the least
     disturbed."""
-    looks = []
+    samples = []
     for _ in range(TRIES):
         before = true_ns(true_clock)
         shown = read(clock)
         after = true_ns(true_clock)
-        looks.append((after - before, (before + after) // 2, shown))
-    _, true, shown = min(looks)
+        samples.append((after - before, (before + after) // 2, shown))
+    _, true, shown = min(samples)
     return true, shown - true
 
 
-def look(read: Reader) -> Look:
+def sample(read: Reader) -> Sample:
     """At the clocks of one process."""
     return {
         clock: (*ahead(read, clock, time.CLOCK_MONOTONIC), ahead(read, clock, clock)[1]) for clock in CLOCKS
     }
 
 
-def seen(first: Look, last: Look) -> dict[int, tuple[int, int]]:
+def seen(first: Sample, last: Sample) -> dict[int, tuple[int, int]]:
     """What two looks at the same clocks tell."""
-    told = {}
+    readings = {}
     for clock, (now, after, shift) in last.items():
         began, before, _ = first[clock]
-        told[clock] = shift, round((after - before) * 1e6 / (now - began))
-    return told
+        readings[clock] = shift, round((after - before) * 1e6 / (now - began))
+    return readings
 
 
 class Copy:
@@ -83,8 +83,8 @@ class Copy:
         self._clock_gettime = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, ctypes.c_void_p)(address + entry)
 
     def __call__(self, clock: int) -> int:
-        self._clock_gettime(clock, _told)
-        return _told[0] * 1_000_000_000 + _told[1]
+        self._clock_gettime(clock, _timespec)
+        return _timespec[0] * 1_000_000_000 + _timespec[1]
 
 
 def main() -> None:
@@ -96,10 +96,10 @@ def main() -> None:
             process: Copy(bytes.fromhex(patch), original, entry) if patch else time.clock_gettime_ns
             for process, patch in json.loads(line).items()
         }
-        first = {process: look(read) for process, read in readers.items()}
+        first = {process: sample(read) for process, read in readers.items()}
         time.sleep(LOOK_S)
-        told = {process: seen(first[process], look(read)) for process, read in readers.items()}
-        print(json.dumps(told), flush=True)
+        readings = {process: seen(first[process], sample(read)) for process, read in readers.items()}
+        print(json.dumps(readings), flush=True)
 
 
 if __name__ == "__main__":

@@ -11,11 +11,14 @@ from typing import Final
 
 from pyroute2 import IPRoute
 
+from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.agent.namespaces import NetworkNamespace, leave_for_new_network
-from faultlab_chaos.contract.wire import Deafness, PartitionInjection
+from faultlab_chaos.contract.wire import DropRule, PartitionInjection
 from faultlab_chaos.errors import KernelRefused
-from faultlab_chaos.injectors.contract import Trial
+from faultlab_chaos.injectors.contract import Injector, Trial
 from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, injected, running_subject
+
+_Factory = Callable[[ContainerFinder], Injector[PartitionInjection]]
 
 _LOOPBACK_INDEX: Final = 1
 _IFA_F_NODAD: Final = 2
@@ -26,13 +29,11 @@ def _setns() -> None:
         here.run(lambda: None)
 
 
-def _drops(source: str) -> Callable[[], None]:
+def _drops(create: _Factory, source: str) -> Callable[[], None]:
     ipv6 = ":" in source
-    deafness = Deafness(POD, (), (source,)) if ipv6 else Deafness(POD, (source,))
+    rule = DropRule(POD, (), (source,)) if ipv6 else DropRule(POD, (source,))
 
     def attempt() -> None:
-        from faultlab_chaos.injectors.partition.injector import PartitionInjector  # It imports TRIALS.
-
         leave_for_new_network()
         with IPRoute() as route:
             route.link("set", index=_LOOPBACK_INDEX, state="up")
@@ -41,11 +42,11 @@ def _drops(source: str) -> Callable[[], None]:
         with (
             running_subject() as subject,
             socket.socket(socket.AF_INET6 if ipv6 else socket.AF_INET, socket.SOCK_DGRAM) as probe,
-            closing(PartitionInjector(subject)) as injector,
+            closing(create(subject)) as injector,
         ):
             probe.bind((source, 0))
             leave_for_new_network()  # The injector refuses to cut an address of its own network.
-            with injected(injector, PartitionInjection(NAME, LEASE_MS, (deafness,))):
+            with injected(injector, PartitionInjection(NAME, LEASE_MS, (rule,))):
                 probe.sendto(b"cut", probe.getsockname())
             probe.sendto(b"healed", probe.getsockname())
             if not select.select([probe], [], [], PATIENCE_S)[0]:
@@ -56,8 +57,14 @@ def _drops(source: str) -> Callable[[], None]:
     return attempt
 
 
-TRIALS: Final = {
-    "setns": Trial("enter the network namespaces of pods", _setns),
-    "nftables": Trial("NetworkPartition: drop by source, with timeouts in the kernel", _drops("192.0.2.1")),
-    "nftables-ipv6": Trial("NetworkPartition: the same for pods with IPv6 addresses", _drops("2001:db8::1")),
-}
+def checks(create: _Factory) -> dict[str, Trial]:
+    """Returns the checks by capability. Each one that needs an injector gets its own from `create`."""
+    return {
+        "setns": Trial("enter the network namespaces of pods", _setns),
+        "nftables": Trial(
+            "NetworkPartition: drop by source, with timeouts in the kernel", _drops(create, "192.0.2.1")
+        ),
+        "nftables-ipv6": Trial(
+            "NetworkPartition: the same for pods with IPv6 addresses", _drops(create, "2001:db8::1")
+        ),
+    }

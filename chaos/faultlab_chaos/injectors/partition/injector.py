@@ -18,8 +18,9 @@ from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.namespaces import NetworkNamespace, host_namespaces
 from faultlab_chaos.contract.wire import InjectionState, PartitionInjection, PodRef
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, NamespaceRefused
+from faultlab_chaos.injectors.contract import Trial
 from faultlab_chaos.injectors.nftables import Family
-from faultlab_chaos.injectors.partition.capability_checks import TRIALS
+from faultlab_chaos.injectors.partition.capability_checks import checks
 from faultlab_chaos.injectors.partition.limits import (
     MAX_TABLES_PER_POD,
     all_sources,
@@ -56,7 +57,7 @@ class _Place:
 class PartitionInjector:
     """See `Injector`."""
 
-    trials: ClassVar = TRIALS
+    trials: ClassVar[dict[str, Trial]] = checks(lambda finder: PartitionInjector(finder))
 
     def __init__(self, finder: ContainerFinder) -> None:
         self._finder = finder
@@ -251,12 +252,12 @@ class PartitionInjector:
         return ""
 
     def _adopt_in(self, namespace: NetworkNamespace, container: Container) -> None:
-        def look(partitions: Partitions) -> list[Cut]:
+        def read_cuts(partitions: Partitions) -> list[Cut]:
             cuts = partitions.read()
             _remove_expired(partitions, {cut.table for cut in cuts})
             return cuts
 
-        for cut in self._workers.run(namespace, look):
+        for cut in self._workers.run(namespace, read_cuts):
             if cut.remaining_ms > 0:
                 place = self._places.setdefault(namespace.inode, _Place(container))
                 place.tables[cut.table] = time.monotonic() + cut.remaining_ms / 1000

@@ -4,7 +4,7 @@ import ipaddress
 from typing import Final
 
 from faultlab_chaos.agent.limits import check_count, check_pod
-from faultlab_chaos.contract.wire import Deafness, PartitionInjection
+from faultlab_chaos.contract.wire import DropRule, PartitionInjection
 
 MAX_DEAF_PODS: Final = 256
 MAX_SOURCES: Final = 1024
@@ -14,9 +14,9 @@ MAX_TABLES_PER_POD: Final = 64
 def check_partition(injection: PartitionInjection) -> None:
     """Raises RequestRefused for one beyond a bound."""
     check_count(f"deaf pods of {injection.id}", len(injection.deaf), MAX_DEAF_PODS)
-    for deafness in injection.deaf:
-        check_pod(deafness.pod)
-        check_count(f"sources of {injection.id}", len(all_sources(deafness)), MAX_SOURCES)
+    for rule in injection.deaf:
+        check_pod(rule.pod)
+        check_count(f"sources of {injection.id}", len(all_sources(rule)), MAX_SOURCES)
 
 
 def check_sources(injection: PartitionInjection) -> str:
@@ -24,8 +24,8 @@ def check_sources(injection: PartitionInjection) -> str:
 
     Not a refusal of the whole request: the owner's other faults are to be renewed all the same.
     """
-    for deafness in injection.deaf:
-        for source in all_sources(deafness):
+    for rule in injection.deaf:
+        for source in all_sources(rule):
             try:
                 address = ipaddress.ip_address(source)
             except ValueError:
@@ -39,6 +39,6 @@ def check_sources(injection: PartitionInjection) -> str:
     return ""
 
 
-def all_sources(deafness: Deafness) -> tuple[str, ...]:
+def all_sources(rule: DropRule) -> tuple[str, ...]:
     """Of both families."""
-    return (*deafness.sources, *deafness.ipv6_sources)
+    return (*rule.sources, *rule.ipv6_sources)

@@ -1,4 +1,4 @@
-"""Deafness: packets from given addresses are dropped when they arrive in a pod's network namespace.
+"""Drop rules: packets from given addresses are dropped when they arrive in a pod's network namespace.
 
 Each injection of each owner has a table of its own there, so injections add up and removing one leaves the
 others alone. The table's name carries both hashed, so that an agent that just started knows whose is what:

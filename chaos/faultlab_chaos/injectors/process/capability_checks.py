@@ -1,17 +1,18 @@
 """Finds out whether this node can pause and kill processes, by doing both."""
 
+from collections.abc import Callable
 from contextlib import closing
-from typing import Final
 
+from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.contract.wire import ProcessInjection
-from faultlab_chaos.injectors.contract import Trial
+from faultlab_chaos.injectors.contract import Injector, Trial
 from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, injected, running_subject
 
+_Factory = Callable[[ContainerFinder, float], Injector[ProcessInjection]]
 
-def _ptrace() -> None:
-    from faultlab_chaos.injectors.process.injector import ProcessInjector  # It imports TRIALS.
 
-    with running_subject() as subject, closing(ProcessInjector(subject, PATIENCE_S)) as injector:
+def _ptrace(create: _Factory) -> None:
+    with running_subject() as subject, closing(create(subject, PATIENCE_S)) as injector:
         pause = ProcessInjection(NAME, LEASE_MS, held=(POD,))
         kill = ProcessInjection(NAME, LEASE_MS, killed=(POD,), unseen=True)
         for wish in (pause, kill):
@@ -20,4 +21,6 @@ def _ptrace() -> None:
                 pass
 
 
-TRIALS: Final = {"ptrace": Trial("ProcessFault: pause and kill processes", _ptrace)}
+def checks(create: _Factory) -> dict[str, Trial]:
+    """Returns the checks by capability. Each one that needs an injector gets its own from `create`."""
+    return {"ptrace": Trial("ProcessFault: pause and kill processes", lambda: _ptrace(create))}

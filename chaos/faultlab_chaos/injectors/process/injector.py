@@ -20,7 +20,7 @@ from faultlab_chaos.agent.limits import check_count, check_pod
 from faultlab_chaos.contract.wire import InjectionState, PodRef, ProcessInjection
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, RequestRefused
 from faultlab_chaos.injectors.contract import Trial
-from faultlab_chaos.injectors.process.capability_checks import TRIALS
+from faultlab_chaos.injectors.process.capability_checks import checks
 from faultlab_chaos.injectors.subject import POD as TRIAL_POD
 from faultlab_chaos.tracing.holds import Hold, Holder, state_of
 
@@ -49,7 +49,9 @@ class _Held:
 class ProcessInjector:
     """See `Injector`."""
 
-    trials: ClassVar[dict[str, Trial]] = TRIALS
+    trials: ClassVar[dict[str, Trial]] = checks(
+        lambda finder, patience_s: ProcessInjector(finder, patience_s)
+    )
 
     def __init__(self, finder: ContainerFinder, patience_s: float | None = None) -> None:
         """`patience_s` replaces the short timeouts that keep other faults' leases from running out."""
@@ -90,7 +92,7 @@ class ProcessInjector:
             left_ms = int((held.until - now) * 1000)
             if held.hold.ended or left_ms <= 0:
                 continue
-            held.hold.hear()
+            held.hold.read_reports()
             message = ""
             if held.wish.mark and not held.hold.marked_unix_ns:
                 message = "no thread has reached the mark yet"

@@ -118,12 +118,12 @@ class Launcher:
             "niceness": launch.niceness,
         }
         ends = Ends.terminal() if launch.terminal else Ends.pipes(stdin=launch.stdin)
-        return await self._heard(spec, dict(launch.namespaces), ends, output)
+        return await self._read_report(spec, dict(launch.namespaces), ends, output)
 
     async def execute(self, pid: int, extra: Extra, output: Output) -> Process:
         """Starts a process beside the one with `pid`, in all its namespaces. Raises StartFailed."""
         with _namespaces_of(pid) as namespaces:
-            return await self._heard(extra.spec(), namespaces, Ends.pipes(stdin=False), output)
+            return await self._read_report(extra.spec(), namespaces, Ends.pipes(stdin=False), output)
 
     async def converse(self, pid: int, extra: Extra, stdio: Stdio, *, terminal: bool) -> Process:
         """The same for a process whose streams are the caller's. With `terminal` its input is one, and
@@ -131,7 +131,7 @@ class Launcher:
         with _namespaces_of(pid) as namespaces:
             return await self._start({**extra.spec(), "terminal": terminal}, namespaces, stdio)
 
-    async def _heard(
+    async def _read_report(
         self, spec: Mapping[str, Any], namespaces: dict[str, int], ends: Ends, output: Output
     ) -> Process:
         """Starts a process whose output goes to `output`."""
@@ -165,15 +165,15 @@ class Launcher:
                 os.write(document, json.dumps(spec).encode())
                 os.lseek(document, 0, os.SEEK_SET)
                 shim = self._spawn(document, status_write, stdio, list(namespaces.values()))
-            told = bytearray()
+            received = bytearray()
             try:
                 async with asyncio.timeout(START_TIMEOUT_S):
-                    await _read_all(status_read, told)
+                    await _read_all(status_read, received)
             except TimeoutError as error:
-                _abandon(shim, told)
+                _abandon(shim, received)
                 text = f"the container did not start within {START_TIMEOUT_S:.0f} s"
                 raise StartFailed(text) from error
-        process = self._started(told.decode(errors="replace").splitlines())
+        process = self._started(received.decode(errors="replace").splitlines())
         renice_session(process.pid, spec["niceness"], process.exited)
         return process
 
@@ -219,10 +219,10 @@ def _pid_in(lines: list[str]) -> int | None:
     return next((int(line[4:]) for line in lines if line.startswith("pid ")), None)
 
 
-def _abandon(shim: int, told: bytearray) -> None:
+def _abandon(shim: int, received: bytearray) -> None:
     """Kills a start that takes too long: the container if it exists already (the shim is gone then)."""
     with suppress(ProcessLookupError):
-        os.kill(_pid_in(told.decode(errors="replace").splitlines()) or shim, signal.SIGKILL)
+        os.kill(_pid_in(received.decode(errors="replace").splitlines()) or shim, signal.SIGKILL)
 
 
 async def _read_all(fd: int, data: bytearray) -> None:

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 from faultlab.contract.run import CutEdge
 from faultlab_chaos.contract.grudges import Edge
-from faultlab_chaos.contract.wire import AnyInjection, Deafness, PartitionInjection
+from faultlab_chaos.contract.wire import AnyInjection, DropRule, PartitionInjection
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.errors import Refusal
@@ -55,12 +55,12 @@ def injections(partition: NetworkPartition, pods: Mapping[str, PodAt]) -> dict[s
     for edge in edges_of(partition):
         if edge.source in pods and edge.target in pods:
             unheard.setdefault(edge.target, set()).update(pods[edge.source].addresses)
-    by_node: dict[str, list[Deafness]] = {}
+    by_node: dict[str, list[DropRule]] = {}
     for name in sorted(unheard):
         at = pods[name]
         sources = sorted(unheard[name])
         ipv4, ipv6 = (tuple(each for each in sources if family(each) == one) for one in ("IPv4", "IPv6"))
-        by_node.setdefault(at.node, []).append(Deafness(at.ref, ipv4, ipv6))
+        by_node.setdefault(at.node, []).append(DropRule(at.ref, ipv4, ipv6))
     return {node: PartitionInjection(partition.id, LEASE_MS, tuple(deaf)) for node, deaf in by_node.items()}
 
 

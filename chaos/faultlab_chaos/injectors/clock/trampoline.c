@@ -1,12 +1,12 @@
 /* What the clocks of a process say while they are shifted: machine code that is put in or near its vDSO.
  *
- * The vDSO's own functions jump here, and what they were is called from here. `detour.py` reads these bytes from
- * `detour.bin`, and knows the places of what it writes. Built by
+ * The vDSO's own functions jump here, and what they were is called from here. `trampoline.py` reads these bytes from
+ * `trampoline.bin`, and knows the places of what it writes. Built by
  *
  *   cc -O2 -falign-functions=1 -falign-jumps=1 -falign-loops=1 -fPIC -ffreestanding -fno-toplevel-reorder
  *      -fno-stack-protector -fno-asynchronous-unwind-tables -fcf-protection=none -mgeneral-regs-only
- *      -c detour.c -o detour.o
- *   objcopy -O binary -j .text detour.o detour.bin
+ *      -c trampoline.c -o trampoline.o
+ *   objcopy -O binary -j .text trampoline.o trampoline.bin
  */
 typedef long i64;
 typedef unsigned long u64;
@@ -25,7 +25,7 @@ struct settings {
 
 enum { MONOTONIC = 1, MONOTONIC_COARSE = 6, ALL_MONOTONIC = 1 << 1 | 1 << 4 | 1 << 6 | 1 << 7 };
 
-/* In this order, which `detour.py` knows. `original` gets the first instructions of the vDSO's clock_gettime, and a
+/* In this order, which `trampoline.py` knows. `original` gets the first instructions of the vDSO's clock_gettime, and a
  * jump to the rest. */
 asm(".text\n"
     "settings: .fill 16, 8, 0\n"
