@@ -85,7 +85,7 @@ class KeyFile:
         self._last = read_key(path)
 
     def __call__(self) -> bytes:
-        """Of a file that has become unusable, the last one that was good."""
+        """Returns the current key, or the last valid one if the file has become unusable."""
         with suppress(KeyFileError):
             self._last = read_key(self._path)
         return self._last

@@ -1,4 +1,4 @@
-"""What `faultlab sim` does: many seeds with progress, and the smallest form of one that broke a promise."""
+"""Implements `faultlab sim`: many seeds with progress, and the smallest form of one that broke a promise."""
 
 import contextlib
 import shlex
@@ -28,14 +28,14 @@ TELL_EVERY_S = 30.0
 
 
 class Campaign(msgspec.Struct, frozen=True, kw_only=True):
-    """What was asked for."""
+    """The options of a simulation campaign."""
 
     simulation: Simulation
     seeds: range
     jobs: int
     rule: str | None
     folder: Path
-    """Where failing seeds are written."""
+    """The output folder for failing seeds."""
     shrunk: bool
     """Whether they are made smaller first."""
     go_on: bool

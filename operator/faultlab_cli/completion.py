@@ -1,4 +1,4 @@
-"""What a shell offers for an argument: known at once, and mostly without a running world."""
+"""Shell completions for arguments: known at once, and mostly without a running world."""
 
 import re
 from collections.abc import Iterator
@@ -29,7 +29,7 @@ _NAMES: Final = re.compile(r"^    plural: (\S+)$|^    - (\S+)$", re.MULTILINE)
 
 
 def scenarios(incomplete: str) -> list[str]:
-    """By name; for a path the shell offers files."""
+    """Completes scenario names; for a path the shell offers files."""
     return _of(SCENARIOS, incomplete)
 
 
@@ -44,7 +44,7 @@ def kinds(incomplete: str) -> list[str]:
 
 
 def objects(ctx: typer.Context, incomplete: str) -> list[str]:
-    """Of the kind that stands before, in the embedded world; nothing where none runs."""
+    """Completes object names of the preceding kind from the embedded world; nothing where none runs."""
     return _named(str(ctx.params.get("kind") or ""), ctx, incomplete)
 
 

@@ -1,4 +1,4 @@
-"""What the command line tells a person instead of a traceback."""
+"""Errors that the command line reports without a traceback."""
 
 
 class CliError(Exception):

@@ -35,11 +35,11 @@ AGENT_SECRET = "faultlab-agent"
 _HOLD_ATTEMPTS = 3
 _PORT_ATTEMPTS = 3
 PAGES_PORT = 8088
-"""Where the pages are if the port is free; else on one that is."""
+"""The pages are served on this port if it is free; else on one that is."""
 
 
 def home() -> Path:
-    """Where the embedded world keeps its state: FAULTLAB_HOME, else the user's state directory."""
+    """Returns the embedded world's state directory: FAULTLAB_HOME, else the user's state directory."""
     if configured := os.environ.get("FAULTLAB_HOME"):
         return Path(configured).absolute()
     state = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
@@ -47,7 +47,7 @@ def home() -> Path:
 
 
 def ip_families() -> list[str]:
-    """Of the addresses that pods get: FAULTLAB_IP_FAMILIES, as `IPv6` or `IPv4,IPv6`, else IPv4."""
+    """Returns the pods' address families: FAULTLAB_IP_FAMILIES, as `IPv6` or `IPv4,IPv6`, else IPv4."""
     given = os.environ.get("FAULTLAB_IP_FAMILIES") or "IPv4"
     known = {"ipv4": "IPv4", "ipv6": "IPv6"}
     named = [each.strip().lower() for each in given.split(",")]
@@ -157,7 +157,8 @@ def static_pods(pages_url: str) -> list[Document]:
 
 
 def operator_page(pages_url: str, port: int) -> str:
-    """Where the world's pages, at `pages_url`, lead to a port of the operator; without a slash at the end."""
+    """Returns the URL under `pages_url` that proxies to a port of the operator; without a slash at the
+    end."""
     pods = f"{pages_url}/api/v1/namespaces/{SYSTEM_NAMESPACE}/pods"
     return f"{pods}/{OPERATOR}:{port}/proxy"
 

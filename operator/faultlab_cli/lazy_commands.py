@@ -20,10 +20,11 @@ PLAIN: dict[str, Any] = {
     "rich_markup_mode": None,
     "context_settings": SETTINGS,
 }
-"""Of every Typer here. Boxes around the help would take more time to import than all else together."""
+"""Settings shared by every Typer. Boxes around the help would take more time to import than all else
+together."""
 
 COMPLETED: dict[str, Any] = {**PLAIN, "add_completion": True}
-"""Of the outermost one: with the options that tell a shell how to complete commands."""
+"""Settings of the top-level Typer: with the options that tell a shell how to complete commands."""
 
 MAX_LINE = 200
 """Characters of a command's first sentence on the help page, where it may take two lines."""
@@ -69,7 +70,7 @@ def group(sections: Sections) -> type[TyperGroup]:
             self.commands = Commands(sections)  # type: ignore[assignment]
 
         def list_commands(self, _ctx: Any) -> list[str]:
-            """In the order of the help page."""
+            """Lists the commands in help page order."""
             return list(self.commands)
 
         def format_commands(self, _ctx: Any, formatter: Any) -> None:

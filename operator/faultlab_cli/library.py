@@ -35,7 +35,7 @@ class Shelf:
         return (self.folder / f"{name}.yaml").read_text(encoding="utf-8")
 
     def line(self, name: str) -> str:
-        """What it is about: the first sentence of the comment that it opens with."""
+        """Returns a manifest's summary: the first sentence of the comment that it opens with."""
         words = []
         for line in self.text(name).splitlines():
             if not line.startswith("#"):

@@ -10,14 +10,14 @@ DEFAULT_LAB_NAMESPACE = "faultlab-system"
 
 
 class World(StrEnum):
-    """What `--world` takes."""
+    """The values of `--world`."""
 
     embedded = "embedded"
     kubernetes = "kubernetes"
 
 
 class RunWorld(StrEnum):
-    """What `--world` takes where a scenario is run."""
+    """The values of `--world` for running a scenario."""
 
     embedded = "embedded"
     kubernetes = "kubernetes"

@@ -1,4 +1,4 @@
-"""Where results go: whether they can be written there is found out before the work, not after it."""
+"""Validates output paths: whether they can be written there is found out before the work, not after it."""
 
 import argparse
 import contextlib

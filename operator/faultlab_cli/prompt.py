@@ -61,7 +61,7 @@ class Store:
         self._reader = hiredis.Reader(replyError=hiredis.ReplyError)
         self._failure = ""
         self.member = ""
-        """Which one it is connected to."""
+        """The connected member."""
 
     def open(self) -> None:
         """Connects to a member that is there; raises CliError where there is none."""

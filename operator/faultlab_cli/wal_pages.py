@@ -1,4 +1,4 @@
-"""What `faultlab wal` prints for people."""
+"""Human-readable output of `faultlab wal`."""
 
 from rich.console import Console
 from rich.measure import Measurement
@@ -73,7 +73,7 @@ def _facts(report: WalReport) -> list[tuple[str, str]]:
 
 
 def _print_unfolded(console: Console, table: Table) -> None:
-    """As wide as it is: a narrow terminal breaks whole lines, and not each cell into fragments."""
+    """Prints at full width: a narrow terminal breaks whole lines, and not each cell into fragments."""
     table.width = Measurement.get(console, console.options.update(max_width=_MAX_WIDTH), table).maximum
     console.print(table, soft_wrap=True)
 

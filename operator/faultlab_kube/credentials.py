@@ -1,4 +1,4 @@
-"""What a kubeconfig's cluster and user come to: whom to trust, a certificate, a token and its successors.
+"""Resolves a kubeconfig's cluster and user: whom to trust, a certificate, a token and its successors.
 
 The `kubernetes` package would do it. Its import alone takes three times what a small command may, and of a
 credentials plugin that fails it tells nobody but its log.
@@ -21,7 +21,7 @@ Document = dict[str, Any]
 
 
 class Authorization:
-    """What the header `Authorization` says: asked for where it is not known, and anew once it was refused, as
+    """Supplies the `Authorization` header: asked for where it is not known, and anew once it was refused, as
     a process may outlive its token."""
 
     def __init__(self, ask: Callable[[], str], known: str | None = None) -> None:
@@ -51,9 +51,9 @@ def authorization(
     context: ssl.SSLContext | None = None,
     cluster: Document | None = None,
 ) -> Authorization:
-    """Of a kubeconfig's user, as kubectl ranks what it has. `now` reads the same user again. `context` gets
-    the certificate that a plugin may give instead of a token; `cluster` is for a plugin with
-    `provideClusterInfo`. Raises CredentialsError."""
+    """Selects a kubeconfig user's credentials in kubectl's order of precedence. `now` reads the same user
+    again. `context` gets the certificate that a plugin may give instead of a token; `cluster` is for a plugin
+    with `provideClusterInfo`. Raises CredentialsError."""
     if file := user.get("tokenFile"):
         return Authorization(lambda: _bearer(_from_file(Path(file))))
     if token := user.get("token"):

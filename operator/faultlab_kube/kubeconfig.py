@@ -1,4 +1,4 @@
-"""Which cluster a kubeconfig means, read as kubectl reads it: KUBECONFIG with several files, paths that are
+"""Reads kubeconfigs as kubectl does: KUBECONFIG with several files, paths that are
 relative to their file, `proxy-url`, and errors that say what to do."""
 
 import os
@@ -16,7 +16,7 @@ from faultlab_kube.parsing import read_file
 Document = dict[str, Any]
 DEFAULT_FILE = Path("~/.kube/config")
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-"""Where a pod finds its own."""
+"""The mount path of a pod's service account."""
 _HOST = re.compile(r"([\w:%-]{1,63}(\.|$))+")
 _PATHS: dict[str, tuple[str, ...]] = {
     "cluster": ("certificate-authority",),
@@ -84,7 +84,7 @@ class Configured:
 
 
 def service_account(environ: Mapping[str, str], files: Path = SERVICE_ACCOUNT) -> Chosen | None:
-    """What a pod is given instead of a kubeconfig, as a context; None outside of pods that have it."""
+    """Builds a context from the pod's service account; None outside of pods that have it."""
     host, port = environ.get("KUBERNETES_SERVICE_HOST"), environ.get("KUBERNETES_SERVICE_PORT") or "443"
     token = files / "token"
     if not host or not token.exists():
@@ -101,7 +101,7 @@ def service_account(environ: Mapping[str, str], files: Path = SERVICE_ACCOUNT) -
 
 
 def _read(file: Path | None, environ: Mapping[str, str]) -> tuple[str, Document]:
-    """Where the configuration is from, in words, and all files as one."""
+    """Returns a description of the configuration's source, and the merged files."""
     listed = [Path(name) for name in environ.get("KUBECONFIG", "").split(os.pathsep) if name]
     files = [file] if file else listed or [DEFAULT_FILE.expanduser()]
     there = [each for each in files if each.expanduser().is_file()]

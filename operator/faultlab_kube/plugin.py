@@ -15,7 +15,7 @@ Document = dict[str, Any]
 
 MAX_OUTPUT_BYTES: Final = 2**20
 _QUOTED_BYTES: Final = 500
-"""How much of the end of its standard error is repeated in the error when a plugin fails."""
+"""The number of trailing bytes of a failed plugin's standard error to quote."""
 _EXTENSION: Final = "client.authentication.k8s.io/exec"
 _CLUSTER_FIELDS: Final = (
     "server",

@@ -47,8 +47,8 @@ FILE: Final = {
         }
     ],
 }
-"""What merging files needs. The rest is checked for the chosen context only, so that a mistake in an unused
-entry does no harm."""
+"""The schema needed to merge files. The rest is checked for the chosen context only, so that a mistake in an
+unused entry does no harm."""
 
 
 def check_types(value: Any, schema: Any, path: str = "") -> None:

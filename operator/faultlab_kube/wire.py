@@ -1,4 +1,4 @@
-"""What requests to an API server and its refusals look like, whichever HTTP client carries them."""
+"""API server request and error formats, independent of the HTTP client."""
 
 import json
 from typing import Any, Final
@@ -17,7 +17,8 @@ def path(
     name: str | None = None,
     subresource: str | None = None,
 ) -> str:
-    """Of a collection, an object or its subresource. `api_version` as in manifests: `v1`, `apps/v1`."""
+    """Builds the path of a collection, object or subresource. `api_version` as in manifests: `v1`,
+    `apps/v1`."""
     parts = ["/apis" if "/" in api_version else "/api", api_version]
     if namespace:
         parts += ["namespaces", namespace]

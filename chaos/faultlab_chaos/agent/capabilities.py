@@ -1,4 +1,5 @@
-"""What this node can do for faults: every injector's trials, each in a network that is thrown away."""
+"""Detects the faults that this node supports by running every injector's trials, each in a network that is
+thrown away."""
 
 import os
 import platform
@@ -59,4 +60,4 @@ _NOT_USED_YET: Final = {
     "netem": Trial("delay, loss and reordering of packets", _qdisc("netem", delay=1000)),
     "tbf": Trial("a bandwidth for packets", _qdisc("tbf", rate="1mbit", burst=4096, latency="10ms")),
 }
-"""What no injector needs so far."""
+"""Capabilities that no injector needs yet."""

@@ -1,4 +1,4 @@
-"""Which container and which pod a process belongs to, by the names of its cgroups.
+"""Maps a process to its container and pod by its cgroup names.
 
 What kubelet and the runtimes call them (`ID`: 64 hex digits; `UID` with `_` for `-` under systemd, where a
 dash separates a slice from its parent):
@@ -30,7 +30,7 @@ _MONITOR: Final = "conmon"
 
 
 class Membership(NamedTuple):
-    """Where a process belongs."""
+    """The container and pod of a process."""
 
     pod: str
     """The pod's uid; empty: none, or a runtime's own names."""
@@ -39,7 +39,7 @@ class Membership(NamedTuple):
 
 
 def membership(cgroups: str) -> Membership | None:
-    """From the text of `/proc/PID/cgroup`; None for monitors and for processes of no pod and container."""
+    """Parses the text of `/proc/PID/cgroup`; None for monitors and for processes of no pod and container."""
     pod, containers = "", dict[str, None]()
     for line in cgroups.splitlines():
         for name in _SEPARATOR.split(line.split(":", 2)[-1]):

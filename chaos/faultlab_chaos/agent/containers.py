@@ -1,4 +1,4 @@
-"""From a pod to a process in its network: through the runtime's state file, else through cgroups.
+"""Finds a process in a pod's network namespace: through the runtime's state file, else through cgroups.
 
 runc under containerd keeps `ROOT/ID/state.json` with the pid of the container's first process (and its start
 time, so that a pid that was given away since is noticed). Where there is none, as with CRI-O, Docker and
@@ -36,7 +36,7 @@ class Container(NamedTuple):
 
 
 class _State(msgspec.Struct):
-    """What is needed of runc's `state.json`."""
+    """The fields that the agent needs from runc's `state.json`."""
 
     init_process_pid: int
     init_process_start: int = 0

@@ -22,7 +22,7 @@ import msgspec
 _log = logging.getLogger(__name__)
 
 ASK_WITHIN_S: Final = 4.0
-"""For the whole question, on a node that may be busy ending many pods. The lease in the kernel runs
+"""Timeout of the whole check, on a node that may be busy terminating many pods. The lease in the kernel runs
 meanwhile, and so does the pod's grace, of which this is less than a half."""
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _METADATA_ALONE: Final = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1, application/json"
@@ -32,7 +32,7 @@ _OK: Final = 200
 
 
 class Handover(enum.Enum):
-    """What the API server says about the next agent of this node."""
+    """Whether another agent will take over this node, according to the API server."""
 
     EXPECTED = "comes"
     NONE = "none"
@@ -62,7 +62,8 @@ class ApiServer:
     def of_this_pod(
         cls, daemon_set: str, environment: Mapping[str, str] | None = None, account: Path = ACCOUNT
     ) -> "ApiServer":
-        """From the variables that kubelet sets. Outside a pod it has no address and never answers."""
+        """Reads the environment variables that kubelet sets. Outside a pod it has no address and never
+        answers."""
         known = os.environ if environment is None else environment
         host, port = known.get("KUBERNETES_SERVICE_HOST", ""), known.get("KUBERNETES_SERVICE_PORT", "443")
         namespace = known.get("POD_NAMESPACE", "") or _text(account / "namespace")

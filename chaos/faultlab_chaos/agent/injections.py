@@ -40,12 +40,12 @@ class InjectionKeeper:
         return InjectionsStatus(tuple(states), _clock_ms())
 
     def read(self) -> InjectionsStatus:
-        """What stands now, of all owners."""
+        """Returns the active injections of all owners."""
         states = [state for injector in self._injectors.values() for state in injector.standing()]
         return InjectionsStatus(tuple(states), _clock_ms())
 
     def tidy(self) -> None:
-        """To be called before anything else, and then now and then."""
+        """Runs the injectors' cleanup. Call it first, and then periodically."""
         for injector in self._injectors.values():
             injector.tidy()
 

@@ -1,4 +1,4 @@
-"""What `/metrics` shows of an agent. The kernel is not asked for it: leases are renewed in that thread."""
+"""The agent's Prometheus metrics. The kernel is not asked for it: leases are renewed in that thread."""
 
 import time
 from bisect import bisect_left
@@ -23,7 +23,7 @@ class Metrics:
     def __init__(self, now_s: Callable[[], float] = time.monotonic) -> None:
         self._now_s = now_s
         self._standing: dict[str, dict[str, tuple[str, float]]] = {}
-        """By owner and injection: its type, and when its lease ends."""
+        """Active injections by owner and id, each with its type, and when its lease ends."""
         self._failures = 0
         self._durations = [0] * (len(BOUNDS_S) + 1)
         self._spent_s = 0.0
@@ -60,7 +60,7 @@ class Metrics:
         return generate_latest(registry)
 
     def collect(self) -> Iterator["Metric"]:
-        """As prometheus_client's collectors."""
+        """Provides the current samples to prometheus_client."""
         from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 
         now_s = self._now_s()
@@ -95,5 +95,5 @@ class Metrics:
         yield requests
 
     def describe(self) -> Iterable["Metric"]:
-        """As prometheus_client's collectors."""
+        """Implements the registration hook of prometheus_client's collectors."""
         return ()

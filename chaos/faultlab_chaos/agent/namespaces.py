@@ -32,7 +32,7 @@ class NetworkNamespace:
         except OSError as error:
             raise NamespaceRefused(f"cannot open the network namespace {path}: {error.strerror}") from error
         self.inode = os.fstat(self.descriptor).st_ino
-        """What tells one namespace from another while both exist."""
+        """Identifies the namespace for as long as it exists."""
 
     def __enter__(self) -> "NetworkNamespace":
         return self

@@ -40,7 +40,7 @@ from faultlab_chaos.contract.wire import (
 from faultlab_chaos.errors import ChaosError, ContainerNotFound
 
 _MAGIC: Final = b"faultlab-probe "
-"""What a pod sends to this port by chance is no nonce."""
+"""Distinguishes nonces from stray packets on this port."""
 _MAX_DATAGRAM_BYTES: Final = len(_MAGIC) + MAX_NONCE_LENGTH
 
 

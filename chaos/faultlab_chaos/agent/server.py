@@ -102,7 +102,7 @@ class Agent:
         self._probe_thread.shutdown()
 
     def _start_trials(self) -> asyncio.Task[Capabilities]:
-        """Once, and early so that no fault waits for them, but not while adopted leases await renewal."""
+        """Starts the capability checks once: early, but not while adopted leases await renewal."""
         if self._capabilities is None:
             self._capabilities = asyncio.create_task(asyncio.to_thread(capabilities.detect, self._version))
         return self._capabilities

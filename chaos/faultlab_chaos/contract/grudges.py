@@ -1,4 +1,5 @@
-"""Who does not hear whom: partitions as data, in the manner of Jepsen's `nemesis.clj`.
+"""Grudges describe which nodes drop traffic from which: partitions as data, in the manner of Jepsen's
+`nemesis.clj`.
 
 A grudge maps a node to the nodes that it does not hear: packets from them are dropped when they arrive.
 A node that hears everybody is not in the map, so equal cuts are equal maps. Hearing is one-way; a cut in

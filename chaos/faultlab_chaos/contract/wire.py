@@ -1,4 +1,4 @@
-"""What the operator tells a node's agent over HTTP, and what the agent answers.
+"""The HTTP requests and responses between the operator and a node's agent.
 
 All requests carry `Authorization: Bearer KEY`. Bodies are JSON.
 
@@ -28,7 +28,7 @@ class PodRef(msgspec.Struct, frozen=True, rename="camel"):
     namespace: str
     name: str
     container_id: str
-    """As in the pod's status, with its scheme: `containerd://...`, `embedded://...`."""
+    """The id from the pod's status, with its scheme: `containerd://...`, `embedded://...`."""
     uid: str = ""
     """The pod's uid. While the container is being restarted it leads to the pod's sandbox, whose network
     the next container gets; empty: the container alone is looked for."""
@@ -67,9 +67,9 @@ class ProcessInjection(Injection, frozen=True, tag="process"):
     killed: tuple[PodRef, ...] = ()
     """Containers that are to be gone; what the kubelet starts in their place has another id."""
     mark: bool = False
-    """What is held goes on until one of its threads raises SIGWINCH."""
+    """Delays the pause until one of the target's threads raises SIGWINCH."""
     signal: int = 9
-    """What the first process of a container gets that is to be gone."""
+    """The signal sent to the first process of a container to kill it."""
     unseen: bool = False
     """The runtime does not learn that what was killed has ended, so it starts nothing in its place."""
 
@@ -83,7 +83,7 @@ class ClockInjection(Injection, frozen=True, tag="clock"):
     monotonic: bool = False
     jump_ms: int = 0
     drift_ppm: int = 0
-    """How much faster they run; -1,000,000: they stand still."""
+    """The drift rate of the clocks; -1,000,000: they stand still."""
 
 
 AnyInjection: TypeAlias = PartitionInjection | ProcessInjection | ClockInjection
@@ -97,9 +97,9 @@ class WantedInjections(msgspec.Struct, frozen=True, rename="camel"):
     owner: str
     injections: tuple[AnyInjection, ...]
     valid_until_ms: int = 0
-    """On the agent's clock (`InjectionsStatus.clock_ms`); 0: always. What was held up longer, by an agent
-    that was stopped or by the network, is answered with 409: its sender has given it up, and a cut made
-    then would stand when nobody says so."""
+    """The request's expiry on the agent's clock (`InjectionsStatus.clock_ms`); 0: always. What was held up
+    longer, by an agent that was stopped or by the network, is answered with 409: its sender has given it up,
+    and a cut made then would stand when nobody says so."""
 
 
 class InjectionState(msgspec.Struct, frozen=True, rename="camel"):
@@ -110,10 +110,10 @@ class InjectionState(msgspec.Struct, frozen=True, rename="camel"):
     pod: PodRef
     applied: bool
     message: str = ""
-    """Why it is not applied: the pod is not here, the kernel refused, ..."""
+    """The reason why it is not applied: the pod is not here, the kernel refused, ..."""
     lease_remaining_ms: int = 0
     marked_unix_ns: int = 0
-    """When the container stopped at its mark, by the node's wall clock; 0 without a mark, or before it."""
+    """The node's wall time when the container stopped at its mark; 0 without a mark, or before it."""
 
 
 class InjectionsStatus(msgspec.Struct, frozen=True, rename="camel"):
@@ -162,7 +162,7 @@ class SentProbes(msgspec.Struct, frozen=True, rename="camel"):
 class CollectProbes(msgspec.Struct, frozen=True, rename="camel"):
     socket_ids: tuple[str, ...]
     wait_ms: int
-    """How long to wait for nonces that have not come."""
+    """Timeout for outstanding nonces."""
     expected: tuple[str, ...] = ()
     """Nonces that should arrive: collecting ends early once all of them have."""
 
@@ -185,7 +185,7 @@ class Capabilities(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Problem(msgspec.Struct, frozen=True, rename="camel"):
-    """Why a request was not answered with 200."""
+    """The body of an error response."""
 
     error: str
 

@@ -1,4 +1,4 @@
-"""What the agent can do to pods: each type of injection a folder here and a line in INJECTORS.
+"""The agent's fault injectors, with each type of injection a folder here and a line in INJECTORS.
 
 `contract.Injector` is what the agent's other rooms may know of one; they ask the table.
 """
@@ -16,4 +16,4 @@ INJECTORS: Final[dict[type[Injection], type[Injector[Any]]]] = {
     ProcessInjection: ProcessInjector,
     ClockInjection: ClockInjector,
 }
-"""By the type that comes over the wire."""
+"""Maps each wire type to its injector."""

@@ -1,4 +1,4 @@
-"""What the agent's general rooms ask of an injector: all that they know of one.
+"""The interface between the agent's general modules and an injector: all that they know of one.
 
 An injector makes one type of injection (a struct of `contract.wire`) on its node, and sees to it that none
 outlives its lease, whoever dies: the kernel ends it, or the end of the process that holds it does.
@@ -31,7 +31,7 @@ class Injector(Protocol[Wish]):
     """
 
     trials: ClassVar[dict[str, Trial]]
-    """By the name of the capability, which a kind of fault may ask for (`FaultKind.needs`)."""
+    """Checks by capability name, which a kind of fault may require (`FaultKind.needs`)."""
 
     def __init__(self, finder: ContainerFinder) -> None: ...
 
@@ -43,7 +43,7 @@ class Injector(Protocol[Wish]):
         for as long as the owner wants anything."""
 
     def standing(self) -> list[InjectionState]:
-        """What has an effect now, of all owners, as the kernel says and not as it was asked for."""
+        """Returns all owners' active injections as the kernel reports them, not as requested."""
 
     def tidy(self) -> None:
         """Called before anything else and then each second: takes up what an earlier agent left standing, and

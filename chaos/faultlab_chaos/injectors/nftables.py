@@ -105,7 +105,7 @@ class Kernel:
         return remaining
 
     def _dump(self, protocol: int, query: Message, number: int) -> list[tuple[Family, Any]]:
-        """What the kernel lists, of IPv4 and IPv6 alone."""
+        """Lists the kernel's entries for IPv4 and IPv6."""
         query["nfgen_family"] = protocol
         query["header"]["type"] = NFNL_SUBSYS_NFTABLES << 8 | number
         query["header"]["flags"] = NLM_F_REQUEST | NLM_F_DUMP
@@ -135,7 +135,7 @@ def add_table(table: Table) -> Message:
 
 
 def delete_table(table: Table) -> Message:
-    """With its chains, sets and rules."""
+    """Deletes a table with its chains, sets and rules."""
     named = [("NFTA_TABLE_NAME", table.name)]
     return _message(table, nftsocket.nft_table_msg, nftsocket.NFT_MSG_DELTABLE, 0, named)
 

@@ -15,7 +15,7 @@ from faultlab_chaos.injectors.contract import Injector
 from faultlab_chaos.tracing.worker import started_ticks
 
 NAME: Final = "trial".ljust(MAX_NAME_LENGTH, "-")
-"""As long as a name can be, so that a trial cannot pass because its names are short."""
+"""A name of maximum length, so that a check cannot pass only because its names are short."""
 POD: Final = PodRef(NAME, "trial", NAME)
 LEASE_MS: Final = MAX_LEASE_MS
 PATIENCE_S: Final = 15.0

@@ -22,7 +22,7 @@ ANSWER_S: Final = 0.8
 """A container with thousands of threads is held within a tenth of it."""
 
 MOMENT_MS: Final = 1000
-"""Of a hold that is ended at once: what it lasts at most if the agent is stopped meanwhile."""
+"""The lease of a momentary hold: what it lasts at most if the agent is stopped meanwhile."""
 
 
 class Hold:
@@ -35,7 +35,7 @@ class Hold:
         self.container = container
         self.mark = mark
         self.marked_unix_ns = 0
-        """When a thread stopped at its mark; 0 until then."""
+        """The time at which a thread stopped at its mark; 0 until then."""
         self._process = process
         self._unread = b""
         self._unanswered = 0
@@ -46,7 +46,7 @@ class Hold:
         return self._process.poll() is not None
 
     def renew(self, lease_ms: int) -> None:
-        """For so long from now; of no effect on one that has ended."""
+        """Extends the lease, counting from now; of no effect on one that has ended."""
         self._send({"lease": lease_ms / 1000})
 
     def read_reports(self) -> None:
@@ -92,7 +92,8 @@ class Hold:
         self._process.communicate()
 
     def begin(self, lease_ms: int, *, ends: bool = False) -> int:
-        """How many threads it concerns. Raises KernelRefused, and then nothing is held."""
+        """Starts the hold and returns the number of threads. Raises KernelRefused, and then nothing is
+        held."""
         container = self.container
         self._send(
             {
@@ -139,7 +140,8 @@ class Holder:
     """Makes holds; a context manager would not do, as they end one by one."""
 
     _holds: ClassVar["WeakValueDictionary[Container, Hold]"] = WeakValueDictionary()
-    """Of all holders: a process has one tracer, and who wants it to stand still has to ask that one."""
+    """Holds shared by all holders: a process has one tracer, and who wants it to stand still has to ask that
+    one."""
 
     def __init__(self, patience_s: float | None = None) -> None:
         self._patience_s = patience_s or ANSWER_S
@@ -206,7 +208,8 @@ def _start() -> "subprocess.Popen[bytes]":
 
 
 def state_of(process: int) -> str:
-    """As the kernel shows it from outside: `t` for one that a tracer holds, empty where there is none."""
+    """Returns the state that the kernel reports: `t` for one that a tracer holds, empty where there is
+    none."""
     try:
         stat = Path(f"/proc/{process}/stat").read_text(encoding="utf-8", errors="replace")
     except OSError:

@@ -20,7 +20,7 @@ class Region(NamedTuple):
 
 
 def regions(process: int) -> list[Region]:
-    """In the order of their addresses."""
+    """Lists memory regions in address order."""
     with _refusing(process):
         lines = Path(f"/proc/{process}/maps").read_bytes().splitlines()
     found = []

@@ -1,4 +1,4 @@
-"""What only the tracer can do to a stopped thread: write into its code, and make it call the kernel.
+"""Operations of a tracer on a stopped thread: write into its code, and make it call the kernel.
 
 Runs in the worker, so it uses the standard library only. System calls are implemented for x86-64. Everything
 here raises OSError.

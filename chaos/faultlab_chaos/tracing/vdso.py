@@ -19,7 +19,7 @@ _SYMBOL: Final = struct.Struct("<IBBHQQ")
 
 
 class Vdso(NamedTuple):
-    """As it is now."""
+    """A snapshot of a process's vDSO."""
 
     process: int
     address: int

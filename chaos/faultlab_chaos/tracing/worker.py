@@ -45,11 +45,11 @@ STILL_S = 1.0  # nothing ends in the moment for which all are stopped
 
 
 class Refused(Exception):
-    """Why nothing is held."""
+    """The hold could not be established."""
 
 
 def started_ticks(process: int) -> int:
-    """When it was started, which tells it from a later one of the same number. Raises OSError."""
+    """Returns the process's start time, which detects PID reuse. Raises OSError."""
     with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stat:
         fields = stat.read().rpartition(")")[2].split()
     return int(fields[19])
@@ -225,7 +225,7 @@ class Holder:
 
 
 class Mourner(Holder):
-    """Of a process that runs until it is killed. Its parent learns of its end when this one is gone: the
+    """Traces a process that runs until it is killed. Its parent learns of its end when this one is gone: the
     kernel tells a tracer first, and the parent not before the tracer has taken it in or ended."""
 
     def take(self) -> None:
@@ -271,7 +271,7 @@ def main() -> None:
 
 
 def serve_requests(holder: Holder, until: float) -> None:
-    """Until the lease is over, nobody is there to renew it, or nothing is left to hold."""
+    """Serves requests until the lease expires, the agent is gone or nothing is left to hold."""
     reading, writing = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
     signal.signal(signal.SIGCHLD, lambda *_: None)
     signal.set_wakeup_fd(writing)

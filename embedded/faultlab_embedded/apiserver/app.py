@@ -21,7 +21,8 @@ from faultlab_embedded.store.errors import NotFound, NotServed
 from faultlab_embedded.store.registry import Registry
 
 SHUTDOWN_TIMEOUT_S = 0.5
-"""For `web.AppRunner(app, shutdown_timeout=...)`: open watches do not hold the server's end for longer."""
+"""The value for `web.AppRunner(app, shutdown_timeout=...)`: open watches do not hold the server's end for
+longer."""
 
 
 def build_app(registry: Registry, backend: NodeBackend, settings: Settings) -> web.Application:

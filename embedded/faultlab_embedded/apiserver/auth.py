@@ -1,4 +1,5 @@
-"""Who is asking: bearer tokens. RBAC objects are stored and not enforced; any valid token may do anything."""
+"""Authenticates requests by bearer tokens. RBAC objects are stored and not enforced; any valid token may do
+anything."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the API server needs from the node that runs the pods, and nothing more."""
+"""The interface between the API server and the node."""
 
 from __future__ import annotations
 

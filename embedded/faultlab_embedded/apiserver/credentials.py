@@ -38,7 +38,7 @@ class Certificates:
     key: bytes
 
     def write(self, folder: Path) -> None:
-        """As `ca.crt`, `tls.crt` and `tls.key` (mode 0600)."""
+        """Writes `ca.crt`, `tls.crt` and `tls.key` (mode 0600)."""
         folder.mkdir(parents=True, exist_ok=True)
         (folder / "ca.crt").write_bytes(self.ca)
         (folder / "tls.crt").write_bytes(self.certificate)

@@ -124,7 +124,7 @@ class Discovery:
         return own | dict(sorted(groups.items()))
 
     def _entries(self, group: str, version: str) -> list[Object]:
-        """What discovery lists of one version of a group, sorted by name."""
+        """Returns the discovery entries of one group version, sorted by name."""
         entries: list[Object] = []
         for resource in self._catalog:
             if resource.group == group and version in resource.versions:
@@ -156,7 +156,7 @@ class Discovery:
         return group in _ORDER or self._catalog.is_own_group(group)
 
     def _group_version_fields(self, group: str, version: str) -> Object:
-        """What is written as group and version of kinds that are not another group's: Kubernetes' own groups
+        """Returns the group and version fields for the group's own kinds: Kubernetes' own groups
         leave it to the reader."""
         own = self._is_own(group)
         return {"group": "", "version": ""} if own else {"group": group, "version": version}
@@ -224,7 +224,7 @@ def _entries(resource: Resource) -> list[Object]:
 
 
 def _storage_hash(resource: Resource) -> str:
-    """Which group, version and kind the objects are stored as, as kube-apiserver hashes it."""
+    """Hashes the storage group, version and kind as kube-apiserver does."""
     group = "" if resource.stored_as is not None else resource.group
     text = f"{group}/{resource.storage_version}/{resource.kind}"
     return base64.b64encode(hashlib.sha256(text.encode()).digest()[:8]).decode()

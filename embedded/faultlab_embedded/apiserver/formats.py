@@ -35,10 +35,11 @@ _JSON_TYPES = (JSON, "application/*", "*/*")
 _YAML_TYPES = (YAML, "application/x-yaml", "text/yaml")
 
 NO_OBJECT = {list: "array", dict: "object", str: "string", bool: "bool", type(None): "null"}
-"""What Go calls the kinds of values that are no numbers."""
+"""Go's names for non-numeric value types."""
 
 MAX_DEPTH = 128
-"""Of a request's body. A much deeper object could be stored, but would then fail every list that has it."""
+"""The nesting limit of a request body. A much deeper object could be stored, but would then fail every list
+that has it."""
 _TOO_DEEP = f"the body is nested more than {MAX_DEPTH} levels deep"
 
 log = logging.getLogger(__name__)
@@ -53,7 +54,7 @@ class Accepted:
 
 
 def accepted(request: web.Request, *, whole_only: bool = False) -> Accepted:
-    """What the client wants; NotAcceptable where none of it can be had.
+    """Negotiates the response format; NotAcceptable where none of it can be had.
 
     With `whole_only` nothing is offered as a Table or as metadata.
     """
@@ -183,7 +184,7 @@ def decode_protobuf(raw: bytes, expected: str) -> Object:
 
 
 def json_error(error: Exception) -> str:
-    """What is wrong with a text that should be JSON; where it ends too early, in Go's words."""
+    """Describes a JSON syntax error; where it ends too early, in Go's words."""
     return "unexpected end of JSON input" if "truncated" in str(error) else str(error)
 
 

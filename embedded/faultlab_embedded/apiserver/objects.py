@@ -227,7 +227,8 @@ class Objects:
 
 
 def _refused(method: str, target: Target) -> ApiError:
-    """Why there is no such method on this path; of custom resources it is said in another way."""
+    """Builds the error for a method that this path does not support; of custom resources it is said in
+    another way."""
     if not target.resource.custom:
         return MethodNotAllowed()
     if target.resource.namespaced and target.namespace is None:
@@ -265,7 +266,7 @@ def _placed(target: Target, obj: Object) -> Object:
 
 
 async def _delete_options(request: web.Request) -> DeleteOptions:
-    """From the body and, over it, from the query."""
+    """Reads delete options from the body and the query, which takes precedence."""
     options: dict[str, Any] = {}
     if request.can_read_body and (await request.read()).strip():
         options = await read_body(request, expected="DeleteOptions")

@@ -55,7 +55,7 @@ def check_version(registry: Registry, query: Mapping[str, str]) -> None:
 
 
 def _wrong_match(query: Mapping[str, str]) -> list[FieldError]:
-    """What resourceVersionMatch may not say, given the other options."""
+    """Validates resourceVersionMatch against the other options."""
     errors = []
     if match := query.get(MATCH, ""):
         version = query.get("resourceVersion", "")

@@ -117,7 +117,7 @@ def _read_json(raw: bytes, prefix: str) -> Any:
 
 
 def no_object(value: Any, wanted: str = "map[string]interface {}") -> str:
-    """What Go's decoder says of a value that is not the object or list that it should be."""
+    """Reproduces Go's decoding error for a value that is not the expected object or list."""
     return f"json: cannot unmarshal {NO_OBJECT.get(type(value), 'number')} into Go value of type {wanted}"
 
 

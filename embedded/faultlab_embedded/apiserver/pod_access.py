@@ -16,7 +16,8 @@ ACCESS_COLUMN = Column(
     description="How to reach the pod from this machine.",
     priority=1,
 )
-"""For `get pods -o wide`. A warning would also appear without `-o wide`, which sends the same request."""
+"""An extra column for `get pods -o wide`. A warning would also appear without `-o wide`, which sends the same
+request."""
 
 ACCESS_WARNING = (
     "pod IPs exist only inside the embedded world; from this machine use `faultlab connect STORE`, "

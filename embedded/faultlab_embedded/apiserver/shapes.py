@@ -41,7 +41,7 @@ class Shape:
         return self._joined(resource.list_kind, resource.api_version(self.target.version), records, meta)
 
     def for_watch(self) -> Callable[[Record], bytes]:
-        """How a watch's events show their objects."""
+        """Selects the representation of objects in watch events."""
         return self.record
 
     def _joined(self, kind: str, api_version: str, records: Sequence[Record], meta: Object) -> bytes:
@@ -135,7 +135,7 @@ def shape_of(
 
 
 def _go_type(target: Target) -> str:
-    """What kube-apiserver calls the object in such a message."""
+    """Returns the Go type name that kube-apiserver uses in error messages."""
     if target.resource.custom:
         return "*unstructured.Unstructured"
     return f"*{target.resource.group.partition('.')[0] or 'core'}.{target.resource.kind}"

@@ -12,7 +12,7 @@ WRITE_TIMEOUT_S = 30.0
 """A client that takes nothing for so long is cut off."""
 HEADERS_AFTER_S = 1.0
 LIVENESS_CHECK_S = 5.0
-"""How often a stream that has nothing to say looks whether anybody is still there."""
+"""The interval at which an idle stream checks that its client is still connected."""
 
 
 def has_left(request: web.Request) -> bool:

@@ -1,4 +1,4 @@
-"""What a request's path and query speak of: resource, version, namespace, name, subresource, options."""
+"""Parses a request's path and query: resource, version, namespace, name, subresource, options."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def _unknown_field(resource: Resource, path: str) -> str:
 
 
 def write_of(request: web.Request) -> Write:
-    """How a write is meant, from dryRun, fieldManager and fieldValidation."""
+    """Reads write options from dryRun, fieldManager and fieldValidation."""
     query = request.query
     dry_run = query.getall("dryRun", [])
     kind = _OPTIONS.get(request.method, "DeleteOptions")

@@ -75,7 +75,7 @@ class WatchStream:
         return self._target.resource.stored_as or self._target.resource.key
 
     def _initial(self) -> list[bytes] | None:
-        """What the stream begins with: the present state, where the client does not say what it has seen."""
+        """Produces the initial events: the present state, where the client does not say what it has seen."""
         if self._since and not self._initial_events:
             return None
         if self._initial_events is False:

@@ -1,4 +1,5 @@
-"""What every namespace has: the ServiceAccount `default` and the ConfigMap `kube-root-ca.crt`."""
+"""Creates every namespace's default objects: the ServiceAccount `default` and the ConfigMap
+`kube-root-ca.crt`."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
-"""Who controls what: a controller takes what its selector matches and nobody has, and lets go of what it no
-longer matches.
+"""Adoption and release of objects: a controller takes what its selector matches and nobody has, and lets go
+of what it no longer matches.
 
 So what `kubectl delete --cascade=orphan` left behind is found again by a successor of the same name, and a
 pod whose label is taken away stays, alone, to be looked at.

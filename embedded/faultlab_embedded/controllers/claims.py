@@ -1,4 +1,4 @@
-"""What becomes of a StatefulSet's claims: `persistentVolumeClaimRetentionPolicy`, by way of owner references.
+"""Retention of a StatefulSet's claims: `persistentVolumeClaimRetentionPolicy`, by way of owner references.
 
 A claim that is to go with the set is owned by the set; one that is to go with a pod that is scaled away is
 owned by that pod. Garbage collection does the rest.
@@ -24,7 +24,7 @@ def claim_names(stateful_set: Object, number: int) -> dict[str, str]:
 
 
 def wanted_owner(stateful_set: Object, pod: Object, *, scaled_away: bool) -> Object | None:
-    """Who owns a pod's claims: the set, the pod, or nobody."""
+    """Selects the owner of a pod's claims: the set, the pod, or nobody."""
     policy = stateful_set["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
     if scaled_away and policy.get("whenScaled") == "Delete":
         return pod

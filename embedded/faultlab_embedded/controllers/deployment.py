@@ -254,13 +254,13 @@ def _surge(obj: Object) -> int:
 
 
 def _sizes(obj: Object) -> dict[str, str]:
-    """What Kubernetes notes in a Deployment's ReplicaSets, for scaling in proportion."""
+    """Returns the ReplicaSet annotations that Kubernetes uses for proportional scaling."""
     wanted = _replicas(obj)
     return {_DESIRED: str(wanted), _MOST: str(wanted + _surge(obj))}
 
 
 def _first_replicas(obj: Object, sets: Sequence[Object]) -> int:
-    """With how many replicas a new ReplicaSet begins; Recreate waits for the old pods to go."""
+    """Returns the initial size of a new ReplicaSet; Recreate waits for the old pods to go."""
     wanted, held = _replicas(obj), sum(map(_replicas, sets))
     if (obj["spec"].get("strategy") or {}).get("type") == "Recreate" and sets:
         return 0

@@ -80,7 +80,7 @@ def _address(pod: Object, address: str, service: str) -> dict[str, Any]:
 
 
 def _port(port: Object, pod: Object) -> dict[str, Any] | None:
-    """Where the Service's port is to be found on the pod; None where it names one that the pod has not."""
+    """Resolves a Service's port on the pod; None where it names one that the pod has not."""
     target, protocol = port.get("targetPort") or port["port"], port.get("protocol", "TCP")
     if isinstance(target, str):
         held = [held for container in pod["spec"]["containers"] for held in container.get("ports") or ()]

@@ -18,7 +18,7 @@ _SWEEP_S = 30.0
 
 
 async def sweep_events(registry: Registry) -> None:
-    """For ever."""
+    """Removes old events periodically until cancelled."""
     while True:
         sweep_once(registry, datetime.now(UTC))
         await asyncio.sleep(_SWEEP_S)

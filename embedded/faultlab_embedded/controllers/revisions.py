@@ -14,7 +14,7 @@ Object = Mapping[str, Any]
 RESOURCE = "controllerrevisions.apps"
 HASH_LABEL = "controller-revision-hash"
 _OWN_HASH_LABEL = "controller.kubernetes.io/hash"
-"""Of the revisions of a StatefulSet; those of a DaemonSet have the label that its pods have."""
+"""The hash label of StatefulSet revisions; those of a DaemonSet have the label that its pods have."""
 _DEFAULT_LIMIT = 10
 
 

@@ -1,4 +1,4 @@
-"""How every controller here works: watches put keys into a queue, workers bring one key at a time in order.
+"""The shared controller loop: watches put keys into a queue, workers bring one key at a time in order.
 
 A reconcile looks at what is wanted and what is there, now, and makes one towards the other; which event
 woke it does not matter. It is synchronous (the registry is), so nothing comes between its reads and its
@@ -108,7 +108,7 @@ class Controller:
         self._queue = WorkQueue()
 
     async def run(self) -> None:
-        """For ever."""
+        """Runs until cancelled."""
         try:
             async with asyncio.TaskGroup() as group:
                 for source in self._sources:
@@ -172,7 +172,7 @@ def controller_of(obj: Object) -> Object | None:
 
 
 def owner_reference(owner: Object) -> dict[str, Any]:
-    """What a child of `owner` carries."""
+    """Builds the owner reference for a child of `owner`."""
     return {
         "apiVersion": owner["apiVersion"],
         "kind": owner["kind"],

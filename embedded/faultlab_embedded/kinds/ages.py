@@ -1,4 +1,4 @@
-"""How long ago something was, as kubectl shows it."""
+"""Formats ages as kubectl does."""
 
 from __future__ import annotations
 

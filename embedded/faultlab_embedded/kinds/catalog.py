@@ -67,7 +67,7 @@ _RETURNING_DELETED = frozenset(
 )
 _ENDPOINTS_WARNING = "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"
 _IN_ALL = frozenset(("pods", "services", "statefulsets", "deployments", "replicasets", "daemonsets", "jobs"))
-"""What `kubectl get all` shows."""
+"""The resources that `kubectl get all` shows."""
 
 
 def builtin_catalog() -> Catalog:

@@ -18,7 +18,7 @@ _SMALL_LETTER = re.compile(r"[a-z]")
 
 
 def at_least(field: str, value: Any, least: int = 0) -> list[FieldError]:
-    """That a number, where given, is not below `least`."""
+    """Checks that a number, where given, is not below `least`."""
     if value is None or value >= least:
         return []
     if least == 0:
@@ -27,21 +27,21 @@ def at_least(field: str, value: Any, least: int = 0) -> list[FieldError]:
 
 
 def one_of(field: str, value: Any, options: Sequence[str], *, required: bool = False) -> list[FieldError]:
-    """That a value is one of the options."""
+    """Checks that a value is one of the options."""
     if value in (None, ""):
         return [FieldError.required(field)] if required else []
     return [] if value in options else [FieldError.not_supported(field, value, options)]
 
 
 def port_number(field: str, value: Any) -> list[FieldError]:
-    """That a port is one."""
+    """Checks that a port number is valid."""
     if isinstance(value, int) and 1 <= value <= 65535:
         return []
     return [FieldError.invalid(field, value, "must be between 1 and 65535, inclusive")]
 
 
 def port_name(field: str, value: str) -> list[FieldError]:
-    """That a port's name is an IANA service name."""
+    """Checks that a port's name is an IANA service name."""
     wrong = {
         "must be no more than 15 characters": len(value) > _MOST_OF_PORT_NAME,
         "must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)": not _PORT_CHARS.fullmatch(
@@ -55,7 +55,7 @@ def port_name(field: str, value: str) -> list[FieldError]:
 
 
 def percentage(field: str, value: object, *, most: int | None = 100) -> list[FieldError]:
-    """That a value is a number that is not negative, or a percentage of at most `most`."""
+    """Checks that a value is a number that is not negative, or a percentage of at most `most`."""
     if isinstance(value, int):
         return at_least(field, value)
     text = str(value)
@@ -89,7 +89,7 @@ def config_keys(field: str, values: Mapping[str, Any] | None) -> list[FieldError
 
 
 def duplicates(field: str, items: Iterable[Object], key: str) -> list[FieldError]:
-    """That no two items have the same `key`."""
+    """Checks that no two items have the same `key`."""
     errors, seen = [], set()
     for index, item in enumerate(items):
         value = item.get(key)
@@ -100,12 +100,12 @@ def duplicates(field: str, items: Iterable[Object], key: str) -> list[FieldError
 
 
 def immutable(field: str, value: Any, old: Any) -> list[FieldError]:
-    """That a field is as it was."""
+    """Checks that a field is unchanged."""
     return [] if value == old else [FieldError.invalid(field, value, "field is immutable")]
 
 
 def selector_and_template(spec: Object, kind: str, *, required: bool = True) -> list[FieldError]:
-    """That a workload's selector is there, can be read, and matches its own template.
+    """Checks that a workload's selector is there, can be read, and matches its own template.
 
     `kind` is what Kubernetes calls it in the text about an empty selector; `required` is whether it says that
     a missing one is, beside that it does not match.

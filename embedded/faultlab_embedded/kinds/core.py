@@ -193,7 +193,7 @@ def _fixed_claim(spec: Object, old: Object) -> dict[str, Any]:
 
 class EventStrategy(BuiltinStrategy):
     def default(self, obj: Object) -> None:
-        """What Kubernetes writes of an event even if it is empty."""
+        """Adds the fields that Kubernetes writes even for an empty event."""
         for time in ("firstTimestamp", "lastTimestamp", "eventTime"):
             obj.setdefault(time, None)
         obj.setdefault("source", {})

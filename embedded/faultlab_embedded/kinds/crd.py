@@ -143,7 +143,8 @@ def _check_versions(versions: list[Any]) -> list[FieldError]:
 
 
 def _path_of(part: str, versions: list[Any], index: int, shared: str) -> str:
-    """Where a part of a version is told to be: what all versions have in common, Kubernetes moves up."""
+    """Returns the field path reported for a part of a version: what all versions have in common, Kubernetes
+    moves up."""
     alike = all(version.get(part) == versions[0].get(part) for version in versions)
     return f"spec.{shared}" if alike else f"spec.versions[{index}].{part}"
 

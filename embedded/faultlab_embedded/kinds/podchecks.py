@@ -1,4 +1,4 @@
-"""What may be wrong with a pod's spec. Source: kubernetes `pkg/apis/core/validation`, the parts that catch
+"""Validates pod specs. Source: kubernetes `pkg/apis/core/validation`, the parts that catch
 mistakes."""
 
 from __future__ import annotations
@@ -198,7 +198,7 @@ def _check_volumes(volumes: list[Object], path: str) -> list[FieldError]:
 
 
 def check_resources(resources: Object, path: str) -> list[FieldError]:
-    """That quantities are some, not negative, and requests within limits."""
+    """Checks that quantities are valid and not negative, and that requests are within limits."""
     errors: list[FieldError] = []
     values: dict[tuple[str, str], Any] = {}
     for listed in ("limits", "requests"):

@@ -1,4 +1,4 @@
-"""What `kubectl get pods` tells of a pod (kubernetes/pkg/printers/internalversion, printPod)."""
+"""The columns of `kubectl get pods` (kubernetes/pkg/printers/internalversion, printPod)."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def pod_status(obj: Object) -> str:
 
 
 def pod_restarts(obj: Object) -> str:
-    """How often containers were started again, and when the last time was: the init containers' as long as
+    """Formats the restart count and the time of the last restart: the init containers' as long as
     they run."""
     status = obj.get("status", {})
     statuses = _initializing(status) or status.get("containerStatuses") or []
@@ -56,7 +56,7 @@ def pod_restarts(obj: Object) -> str:
 
 
 def row_conditions(obj: Object) -> list[Object]:
-    """What a table says of the row of a pod that is over."""
+    """Returns the table row conditions of a finished pod."""
     if obj.get("kind") != "Pod" or (end := _ENDS.get(obj.get("status", {}).get("phase", ""))) is None:
         return []
     return [{"type": "Completed", "status": "True", "reason": end[0], "message": end[1]}]

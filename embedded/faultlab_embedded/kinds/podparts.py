@@ -28,7 +28,7 @@ _MOST_ID = 2**31 - 1
 
 
 def check_source(source: Object, path: str) -> list[FieldError]:
-    """What is wrong with the one thing that an environment variable's value comes from."""
+    """Validates the source of an environment variable's value."""
     errors: list[FieldError] = []
     if "fieldRef" in source:
         field = source["fieldRef"].get("fieldPath", "")
@@ -53,7 +53,7 @@ def check_source(source: Object, path: str) -> list[FieldError]:
 
 
 def check_hooks(container: Object, path: str) -> list[FieldError]:
-    """That lifecycle hooks and exec probes say what to do."""
+    """Checks that lifecycle hooks and exec probes specify an action."""
     errors = []
     for hook in ("postStart", "preStop"):
         handler = (container.get("lifecycle") or {}).get(hook)
@@ -69,14 +69,14 @@ def check_hooks(container: Object, path: str) -> list[FieldError]:
 
 
 def check_exec(handler: Object, path: str) -> list[FieldError]:
-    """That an exec handler has a command."""
+    """Checks that an exec handler has a command."""
     if "exec" in handler and not handler["exec"].get("command"):
         return [FieldError.required(f"{path}.exec.command")]
     return []
 
 
 def check_ids(context: Object, path: str) -> list[FieldError]:
-    """That users and groups are numbers that there may be."""
+    """Checks that user and group ids are in range."""
     errors = []
     for field in ("fsGroup", "runAsUser", "runAsGroup"):
         value = context.get(field)
@@ -87,7 +87,7 @@ def check_ids(context: Object, path: str) -> list[FieldError]:
 
 
 def check_resource_names(resources: Object, path: str) -> list[FieldError]:
-    """That a container limits and requests what there is."""
+    """Validates the resource names in a container's limits and requests."""
     errors = []
     for listed in ("limits", "requests"):
         for name in resources.get(listed) or {}:
@@ -106,7 +106,7 @@ def check_resource_names(resources: Object, path: str) -> list[FieldError]:
 
 
 def check_files(volume: Object, path: str) -> list[FieldError]:
-    """That the files of a volume have modes, keys and places inside of it."""
+    """Validates the modes, keys and paths of a volume's files."""
     errors: list[FieldError] = []
     for kind in _FILES:
         source = volume.get(kind)
@@ -139,7 +139,7 @@ def _check_item(item: Object, path: str) -> list[FieldError]:
 
 
 def check_tolerations(tolerations: list[Object], path: str) -> list[FieldError]:
-    """That tolerations mean something."""
+    """Validates tolerations."""
     errors = []
     for index, toleration in enumerate(tolerations):
         where, effect = f"{path}[{index}]", toleration.get("effect", "")
@@ -161,7 +161,7 @@ def check_tolerations(tolerations: list[Object], path: str) -> list[FieldError]:
 
 
 def within(field: str, value: Any, least: int) -> list[FieldError]:
-    """That a number of seconds, where given, is one that there may be."""
+    """Checks that an optional number of seconds is in range."""
     if value is None or least <= value <= _MOST_ID:
         return []
     return [FieldError.invalid(field, value, f"must be between {least} and {_MOST_ID}, inclusive")]

@@ -33,15 +33,15 @@ def _template_defaults(spec: Object) -> None:
 
 
 class _Workload(BuiltinStrategy):
-    """What all of them have: a template, a selector that fits it and stays, replicas that are not
+    """The parts common to all workloads: a template, a selector that fits it and stays, replicas that are not
     negative."""
 
     keeps_selector = True
     selector_required = True
     named = ""
-    """What the text about an empty selector calls the kind."""
+    """The kind's name in the error about an empty selector."""
     endless = ""
-    """What the text about a pod's deadline, which there may not be, calls the kind."""
+    """The kind's name in the error about a forbidden pod deadline."""
     first_status: ClassVar[Object] = {}
 
     def prepare_create(self, obj: Object) -> None:
@@ -69,7 +69,7 @@ class _Workload(BuiltinStrategy):
         return errors
 
     def check_spec(self, spec: Object) -> list[FieldError]:
-        """What is wrong with the kind's own fields."""
+        """Validates the kind's own fields."""
         del spec
         return []
 

@@ -1,4 +1,4 @@
-"""Which pod has which address. Pure."""
+"""Allocates pod addresses. Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a container writes, for its log and for everybody who runs `kubectl attach`."""
+"""Distributes a container's output to its log and to `kubectl attach` clients."""
 
 from __future__ import annotations
 

@@ -27,11 +27,12 @@ log = logging.getLogger(__name__)
 
 
 LOG_ENDS_WITHIN_S = 1.0
-"""After the process; whoever still holds its output then is not waited for."""
+"""Timeout for draining the log after the process exits; whoever still holds its output then is not waited
+for."""
 
 
 class PodSurroundings(Protocol):
-    """What a container needs of its pod."""
+    """The interface that a container needs from its pod."""
 
     @property
     def pod(self) -> Object:
@@ -45,7 +46,7 @@ class PodSurroundings(Protocol):
 
     @property
     def address(self) -> str:
-        """Where probes reach the pod."""
+        """Returns the pod's address for probes."""
         ...
 
     def binds(self, container: Object, env: Mapping[str, str]) -> list[Bind]:

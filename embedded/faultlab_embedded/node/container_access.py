@@ -1,4 +1,4 @@
-"""How the API server gets into a running container: its `Container`."""
+"""Gives the API server access to a running container: its `Container`."""
 
 from __future__ import annotations
 

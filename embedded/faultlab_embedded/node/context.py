@@ -1,4 +1,4 @@
-"""What every part of the node needs to know, in one place."""
+"""Settings and services shared by all parts of the node."""
 
 from __future__ import annotations
 
@@ -41,5 +41,5 @@ class NodeContext:
         return self.bridge.node_address
 
     def log_directory(self, namespace: str, name: str, uid: str) -> Path:
-        """Where the logs of a pod's containers are, one directory each."""
+        """Returns the pod's log directory, which has a subdirectory per container."""
         return self.home / "logs" / f"{namespace}_{name}_{uid}"

@@ -145,7 +145,7 @@ def _data(resource: str, name: str, optional: bool, lookup: Lookup) -> dict[str,
 
 
 def object_data(resource: str, obj: Object) -> dict[str, bytes]:
-    """What a ConfigMap or Secret holds, as bytes."""
+    """Returns the data of a ConfigMap or Secret as bytes."""
     if resource == "secrets":
         held = {key: base64.b64decode(value) for key, value in (obj.get("data") or {}).items()}
         held.update({key: value.encode() for key, value in (obj.get("stringData") or {}).items()})

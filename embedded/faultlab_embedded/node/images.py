@@ -27,7 +27,7 @@ class UnknownImage(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """What runs where a pod names an image that matches `pattern` (shell wildcards, tag included)."""
+    """Local programs that replace images matching `pattern` (shell wildcards, tag included)."""
 
     pattern: str
     path: tuple[str, ...]
@@ -35,10 +35,10 @@ class Image:
     keep_visible: tuple[str, ...] = ()
     """Host directories that a container must see whatever it mounts: interpreter, libraries, project."""
     command: tuple[str, ...] = ()
-    """What runs when the container says nothing."""
+    """The default command."""
     env: Mapping[str, str] = field(default_factory=dict)
     appended: tuple[str, ...] = ()
-    """What its builders set at compile time, as options after those of `command`'s program; left out where
+    """The real image's compile-time settings, appended as options to `command`'s program; left out where
     the container gives the first of them itself."""
 
     def argv(self, command: Sequence[str], args: Sequence[str]) -> list[str]:
@@ -94,12 +94,12 @@ class ImageTable:
         )
 
     def to_json(self) -> list[dict[str, Any]]:
-        """For `from_json` in another process."""
+        """Serializes the table for another process."""
         return [asdict(image) for image in self.images]
 
     @classmethod
     def from_json(cls, entries: Sequence[Mapping[str, Any]]) -> ImageTable:
-        """What `to_json` gave."""
+        """Restores a table serialized by `to_json`."""
         return cls(
             tuple(
                 Image(

@@ -141,8 +141,8 @@ async def read(
     timestamps: bool,
     since: datetime | None = None,
 ) -> AsyncIterator[bytes]:
-    """What was written so far (of that what is not older than `since` and the last `tail_lines`, where
-    given); with `follow` and an open `log` also what comes."""
+    """Yields the log so far, limited by `since` and `tail_lines` if given; with `follow` and an open `log`
+    also what comes."""
     follower = _Follower(path) if follow and log is not None and not log.closed else None
     stored: Iterator[bytes] = _stored_lines(path)
     if since is not None:

@@ -21,7 +21,7 @@ _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 class NodeObject:
-    """What the API shows of the node."""
+    """Maintains the Node object in the API."""
 
     def __init__(self, registry: Registry, address: str) -> None:
         self._registry = registry

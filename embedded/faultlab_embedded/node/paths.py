@@ -6,4 +6,4 @@ from pathlib import Path
 
 NODE_NAME = "embedded"
 RUN_DIRECTORY = Path("/run/faultlab")
-"""On the world's private tmpfs: nothing in it outlives the world."""
+"""A directory on the world's private tmpfs: nothing in it outlives the world."""

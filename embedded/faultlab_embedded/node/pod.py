@@ -81,7 +81,7 @@ class PodWorker:
 
     @property
     def address(self) -> str:
-        """Where the node reaches the pod; empty before it has a sandbox."""
+        """Returns the pod's address; empty before it has a sandbox."""
         return self._pod_ip
 
     @property
@@ -159,7 +159,7 @@ class PodWorker:
     # Life
 
     async def run(self) -> None:
-        """From the first volume to the last file."""
+        """Runs the pod's lifecycle, from volume setup to cleanup."""
         try:
             await self._lead()
             await self._leave_sandbox()
@@ -255,7 +255,7 @@ class PodWorker:
         return None
 
     async def _wait(self, *events: asyncio.Event) -> None:
-        """Until one of the events, or for as long as one waits before trying again."""
+        """Waits for one of the events or for the retry delay."""
         waits = [asyncio.create_task(event.wait()) for event in events]
         await asyncio.wait(waits, timeout=_RETRY_S, return_when=asyncio.FIRST_COMPLETED)
         for task in waits:

@@ -17,7 +17,7 @@ Execute = Callable[[list[str], float], Awaitable[tuple[int, str]]]
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """How often a probe asks and how many answers in a row count; seconds."""
+    """A probe's intervals and thresholds; times are in seconds."""
 
     delay: float
     period: float

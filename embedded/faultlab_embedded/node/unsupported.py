@@ -1,4 +1,4 @@
-"""What a pod asks for that this node takes and does not do, in words for an Event. Pure."""
+"""Describes, for an Event, the pod features that this node accepts but ignores. Pure."""
 
 from __future__ import annotations
 

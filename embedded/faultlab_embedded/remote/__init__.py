@@ -1,4 +1,4 @@
-"""What `kubectl exec`, `attach`, `cp` and `port-forward` speak, for the API server and for command lines.
+"""The protocols of `kubectl exec`, `attach`, `cp` and `port-forward`, for server and clients.
 
 Kubernetes has two ways to carry several streams over one connection, and both are here:
 - *channels* over WebSocket: one byte that names the channel stands before the data (`channels`). `exec` and

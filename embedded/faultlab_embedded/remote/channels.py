@@ -32,7 +32,7 @@ class Channel(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Chunk:
-    """What a client sent on a channel; `last`: nothing more will come on it."""
+    """Data that a client sent on a channel; `last`: nothing more will come on it."""
 
     channel: int
     data: bytes
@@ -43,7 +43,7 @@ class Wire(Protocol):
     """A client of exec or attach, whichever way its streams travel."""
 
     async def receive(self) -> Chunk | None:
-        """What the client sends next; None once it is gone."""
+        """Returns the client's next chunk; None once it is gone."""
         ...
 
     async def send(self, channel: Channel, data: bytes) -> None:
@@ -94,7 +94,7 @@ class ChannelWire:
 
 
 def parse_chunk(message: bytes, *, closes: bool) -> Chunk | None:
-    """What a message says; None where it says nothing. `closes`: 255 ends a channel."""
+    """Parses a channel message; None where it says nothing. `closes`: 255 ends a channel."""
     if not message:
         return None
     if closes and message[0] == CLOSE:

@@ -47,7 +47,8 @@ class RemoteError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ApiServer:
-    """How an API server is reached. `headers` is asked anew for each connection, since tokens expire."""
+    """Connection settings for an API server. `headers` is asked anew for each connection, since tokens
+    expire."""
 
     url: str
     headers: Callable[[], Mapping[str, str]]
@@ -86,7 +87,8 @@ class ApiServer:
     async def _refusal(
         self, http: aiohttp.ClientSession, url: str, error: aiohttp.WSServerHandshakeError, options: Any
     ) -> str:
-        """Why: a refused handshake comes without its body, so it is asked again as a plain request."""
+        """Finds the reason for a refusal: a refused handshake comes without its body, so it is asked again as
+        a plain request."""
         again = {**self.headers(), **_HANDSHAKE, "Sec-WebSocket-Protocol": f"{V5}, {V4}"}
         with contextlib.suppress(aiohttp.ClientError, OSError, TimeoutError, ValueError, AttributeError):
             async with http.get(url, headers=again, proxy=self.proxy, **options) as answer:
@@ -191,7 +193,7 @@ async def _resize(socket: aiohttp.ClientWebSocketResponse, sizes: Sizes | None) 
 
 
 def _exit_code(status_bytes: bytes) -> int:
-    """What the error channel said in the end. Raises RemoteError."""
+    """Extracts the exit code from the error channel's final status. Raises RemoteError."""
     if not status_bytes:
         raise RemoteError("the connection to the pod was lost before the program ended")
     try:

@@ -16,7 +16,7 @@ class Duplex(Protocol):
     """Bytes to and from a client that may go away at any time."""
 
     async def receive(self) -> bytes:
-        """What came, in pieces of any size; nothing once the client is gone."""
+        """Returns received data, in pieces of any size; nothing once the client is gone."""
         ...
 
     async def send(self, data: bytes) -> None:

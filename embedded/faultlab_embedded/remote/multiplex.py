@@ -26,7 +26,7 @@ class Multiplexer:
         self._codec = spdy.Codec()
 
     async def frames(self) -> AsyncIterator[spdy.Opened | spdy.Data | spdy.Reset]:
-        """What the client sends, until it is gone or says what cannot be read."""
+        """Yields the client's frames until it disconnects or sends an invalid one."""
         while piece := await self._duplex.receive():
             try:
                 for frame in self._codec.feed(piece):

@@ -17,9 +17,10 @@ from faultlab_embedded.remote.multiplex import Multiplexer
 from faultlab_embedded.remote.race import race
 
 MAX_CONNECTIONS = 512
-"""Of one client at a time; one more is refused."""
+"""The limit on one client's concurrent connections; one more is refused."""
 MAX_WAITING_BYTES = 1024 * 1024
-"""Of one connection, on their way to the pod. A pod that takes no more slows the client down."""
+"""The limit on bytes that one connection buffers for the pod. A pod that takes no more slows the client
+down."""
 STUCK_S = 30.0
 """Then it loses the connection, because the client's others wait behind this one."""
 KEEP_ALIVE_S = 2.0
@@ -158,7 +159,7 @@ class SpdyForwarder:
         self._by_stream: dict[int, _Pair] = {}
 
     async def run(self) -> None:
-        """Until the client leaves or the pod ends."""
+        """Forwards until the client disconnects or the pod ends."""
         try:
             await race(self._read(), self._pod.ended(), self._keep_alive())
         finally:

@@ -11,7 +11,7 @@ from faultlab_embedded.remote.channels import Channel, Wire
 from faultlab_embedded.remote.race import race
 
 KEEP_ALIVE_S = 2.0
-"""How often a client that says nothing is asked for a sign of life, and gets one."""
+"""The keep-alive interval for idle clients."""
 MAX_SIZE = 10_000
 """Columns and rows of a terminal."""
 
@@ -25,7 +25,7 @@ class Program(Protocol):
         ...
 
     def outputs(self) -> Mapping[Channel, AsyncIterator[bytes]]:
-        """What it writes, each until its end."""
+        """Returns the program's output streams."""
         ...
 
     async def write(self, data: bytes) -> None:
@@ -41,7 +41,7 @@ class Program(Protocol):
         ...
 
     async def hang_up(self) -> None:
-        """Whoever talked to it is gone."""
+        """Handles the client's disconnection."""
         ...
 
     def close(self) -> None:

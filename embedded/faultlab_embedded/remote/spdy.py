@@ -40,7 +40,7 @@ _TEXT = (
 DICTIONARY = (
     b"".join(struct.pack(">I", len(word)) + word.encode() for word in _WORDS.split("|")) + _TEXT.encode()
 )
-"""With which both sides' header compression begins (section 2.6.10.1 of the draft)."""
+"""The initial dictionary for header compression (section 2.6.10.1 of the draft)."""
 
 
 class SpdyError(Exception):
@@ -74,7 +74,7 @@ class Reset:
 
 @dataclass(frozen=True, slots=True)
 class Ping:
-    """To be sent back as it is, where its number is one of the other side's."""
+    """A ping frame, echoed unchanged if its id belongs to the peer."""
 
     number: int
 

@@ -1,1 +1,1 @@
-"""What an object of a kind may hold: structural schemas, defaults, CEL rules, OpenAPI."""
+"""Object schemas and validation: structural schemas, defaults, CEL rules, OpenAPI."""

@@ -68,7 +68,7 @@ def _is_transition(rule: dict[str, Any]) -> bool:
 
 
 def _as_root(obj: dict[str, Any]) -> dict[str, Any]:
-    """What rules may see of metadata: the name only, as in Kubernetes."""
+    """Restricts the metadata visible to rules: the name only, as in Kubernetes."""
     meta = obj.get("metadata") or {}
     seen = {key: meta[key] for key in ("name", "generateName") if key in meta}
     return {**obj, "metadata": seen}
@@ -195,7 +195,7 @@ def _evaluate(text: str, activation: dict[str, Any]) -> tuple[Any, str | None]:
 
 
 def _error_text(error: Exception) -> str:
-    """What went wrong while a rule was evaluated, in the words of Kubernetes' CEL where they are known."""
+    """Describes an evaluation error, in Kubernetes' wording where that is known."""
     cause = error.__cause__
     while cause is not None and cause.__cause__ is not None:
         cause = cause.__cause__

@@ -1,4 +1,4 @@
-"""What is wrong with the rules of a CRD itself, before any object has to answer to them.
+"""Validates a CRD's CEL rules before they are applied to any object.
 
 Types are not inferred: a rule that adds a number to a text is found when it is asked. Fields of `self` that
 the schema does not have are found here.

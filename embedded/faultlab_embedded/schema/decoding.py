@@ -1,4 +1,4 @@
-"""How objects of built-in kinds are read: values of the wrong type are refused in the words of Go's decoder,
+"""Decodes objects of built-in kinds: values of the wrong type are refused in the words of Go's decoder,
 and what is left is brought into the form that Kubernetes' own types give it.
 
 Source: Go's `encoding/json` and apimachinery's types with a decoder of their own (Time, MicroTime, Quantity,
@@ -16,7 +16,7 @@ from faultlab_embedded.schema import quantity
 from faultlab_embedded.schema.structural import INT_OR_STRING, PRESERVE, Schema
 
 GO_TYPE = "x-go-type"
-"""Where `builtin` notes the name of the Go type that a definition was made from."""
+"""The schema key under which `builtin` stores a definition's Go type name."""
 _LIMITS = {"int32": 2**31, "int64": 2**63}
 _SECONDS = "2006-01-02T15:04:05Z07:00"
 _MICROSECONDS = "2006-01-02T15:04:05.000000Z07:00"
@@ -102,7 +102,7 @@ def _of_text(value: str, schema: Schema) -> str | None:
 
 
 def _time_error(value: str, layout: str) -> str | None:
-    """What Go's time.Parse says about a text, None where it reads it."""
+    """Returns the error of Go's time.Parse for a text, or None if it is valid."""
     rest = value
     for part in _LAYOUT.findall(layout):
         found = re.match(_VALUES.get(part, re.escape(part)), rest)
@@ -194,7 +194,7 @@ def _layout(schema: Schema) -> str:
 
 
 def mismatch(found: str, wanted: str, struct: str, path: str) -> str:
-    """What Go's decoder says about a value of another type than its field's."""
+    """Reproduces Go's decoding error for a value of the wrong type."""
     return f"json: cannot unmarshal {found} into Go struct field {struct}.{path} of type {wanted}"
 
 

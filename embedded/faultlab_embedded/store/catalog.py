@@ -16,7 +16,7 @@ ALL_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "up
 
 @dataclass(frozen=True, slots=True)
 class ScalePaths:
-    """Where the scale subresource finds its values, as dotted paths without the leading dot."""
+    """The scale subresource's field paths, dotted and without the leading dot."""
 
     spec_replicas: str = "spec.replicas"
     status_replicas: str = "status.replicas"
@@ -24,7 +24,7 @@ class ScalePaths:
 
 
 class Conversion(Protocol):
-    """How a view of another resource's objects (`Resource.stored_as`) reads and writes them."""
+    """Converts objects for a view of another resource (`Resource.stored_as`)."""
 
     def outgoing(self, obj: Object) -> Object:
         """A stored object as the view shows it."""
@@ -59,7 +59,7 @@ class Resource:
     collection_deletes: bool = True
     """Whether all objects of a namespace, or of the cluster, can be deleted in one request."""
     warning: str = ""
-    """What every request on this resource is told, where given."""
+    """An optional warning returned with every request for this resource."""
     returns_deleted: bool = False
     """Whether a delete answers with the object even where it is gone (Kubernetes decides it kind by kind)."""
     selectable: frozenset[str] = frozenset()
@@ -85,7 +85,7 @@ class Resource:
         return f"{self.group}/{version}" if self.group else version
 
     def strategy(self, version: str | None = None) -> Strategy:
-        """How objects of one served version are checked; the storage version's where none is given."""
+        """Returns the strategy of a served version; the storage version's where none is given."""
         return self.strategies[version or self.storage_version]
 
 

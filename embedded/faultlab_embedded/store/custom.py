@@ -86,7 +86,7 @@ class CustomStrategy(Strategy):
         return [*errors, *self._rules.check(obj, old)]
 
     def _status_errors(self, obj: Object) -> list[FieldError]:
-        """Of the status alone, whose errors' texts name its fields from there."""
+        """Validates only the status; messages name fields relative to it."""
         schema = (self._schema.get("properties") or {}).get("status")
         if schema is None or "status" not in obj:
             return []
@@ -141,7 +141,7 @@ def custom_resource(crd: Object) -> Resource:
 
 
 def _scale_errors(obj: Object, scale: ScalePaths | None, roots: tuple[str, ...]) -> list[FieldError]:
-    """What is wrong with the numbers that the scale subresource reads."""
+    """Validates the values that the scale subresource reads."""
     if scale is None:
         return []
     found = []

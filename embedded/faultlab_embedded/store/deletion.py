@@ -1,4 +1,5 @@
-"""How an object goes: at once, after a grace period, or when its last finalizer is taken away."""
+"""Decides when an object is deleted: at once, after a grace period, or when its last finalizer is taken
+away."""
 
 from __future__ import annotations
 
@@ -20,13 +21,13 @@ ORPHANS_WARNING = (
     "them or set propagationPolicy=Orphan to suppress this warning"
 )
 _CONTAINERS = ("namespaces", "customresourcedefinitions.apiextensions.k8s.io")
-"""What holds other objects, has a deletion of its own in Kubernetes and says nothing of a grace period."""
+"""Resources that contain other objects. Kubernetes deletes them specially, without a grace period."""
 
 
 @dataclass(frozen=True, slots=True)
 class DeleteOptions:
-    """What a delete asks for. `uid` and `version` are preconditions; without a `propagation` it is the one
-    that an earlier delete asked for, else the kind's."""
+    """The options of a delete request. `uid` and `version` are preconditions; without a `propagation` it is
+    the one that an earlier delete asked for, else the kind's."""
 
     grace_seconds: int | None = None
     propagation: str | None = None
@@ -90,7 +91,7 @@ def mark(resource: str, obj: Object, options: DeleteOptions, *, holds_content: b
 
 
 def default_propagation(resource: str, meta: Object) -> str:
-    """What becomes of an object's dependents when nobody says it: only Jobs orphan theirs."""
+    """Returns the default propagation policy for dependents: only Jobs orphan theirs."""
     for propagation in ("Orphan", "Foreground"):
         if _FINALIZERS[propagation] in (meta.get("finalizers") or ()):
             return propagation
@@ -104,7 +105,7 @@ def may_go(meta: Object) -> bool:
 
 
 def grace_seconds(resource: str, obj: Object, asked: int | None) -> int:
-    """How long the object may live on: only pods on a node get any time; less than none counts as 1 s."""
+    """Returns the object's grace period: only pods on a node get any time; less than none counts as 1 s."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     if resource != "pods" or not spec.get("nodeName") or status.get("phase") in ("Succeeded", "Failed"):
         return 0

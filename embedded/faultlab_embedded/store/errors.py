@@ -45,7 +45,7 @@ class InternalError(ApiError):
 
 
 class Unclassified(ApiError):
-    """What kube-apiserver answers with a 500 that gives no reason, for some requests that are wrong."""
+    """A 500 without a reason, which kube-apiserver returns for some invalid requests."""
 
     reason = ""
 
@@ -103,7 +103,7 @@ class NotFound(ApiError):
 
     @classmethod
     def path(cls) -> NotFound:
-        """What kube-apiserver says about a path it does not serve."""
+        """Builds kube-apiserver's error for an unknown path."""
         return cls("the server could not find the requested resource", details={})
 
 
@@ -190,7 +190,7 @@ class TooManyRequests(ApiError):
 
 
 class ServiceUnavailable(ApiError):
-    """What stands behind the request does not answer, as a pod without an address (503)."""
+    """The backend is unavailable, for example a pod without an address (503)."""
 
     code = 503
     reason = "ServiceUnavailable"

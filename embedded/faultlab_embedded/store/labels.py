@@ -105,7 +105,7 @@ class _Parser:
         return value
 
     def _values(self) -> tuple[str, ...]:
-        """What stands in parentheses: `(a,b)`, `()`; a missing one between commas is the empty value."""
+        """Parses a parenthesized list: `(a,b)`, `()`; a missing one between commas is the empty value."""
         if (token := self._take()) != "(":
             raise _Unreadable(f"found '{token}' expected: '('")
         if not (_is_identifier(self._ahead()) or self._ahead() in (",", ")")):

@@ -99,7 +99,7 @@ class Log:
             waiter.set()
 
     def position_after(self, version: int) -> int:
-        """Where a reader who has seen everything up to `version` goes on. Raises Expired when that is
+        """Returns the position at which a reader resumes after `version`. Raises Expired when that is
         forgotten."""
         if version < self.floor:
             raise Expired(f"too old resource version: {version} ({self.floor})")

@@ -1,4 +1,4 @@
-"""What may stand in an object's metadata. Source: apimachinery's `api/validation/objectmeta.go`."""
+"""Validates object metadata. Source: apimachinery's `api/validation/objectmeta.go`."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def without_twins(meta: Object) -> list[str]:
 
 
 def finalizer_advice(meta: Object) -> list[str]:
-    """What is said of finalizers of custom resources whose names somebody else may use as well."""
+    """Returns warnings about custom resource finalizers whose names may collide."""
     return [
         f'{FINALIZERS}: "{name}": prefer a domain-qualified finalizer name to avoid accidental conflicts '
         "with other finalizer writers"

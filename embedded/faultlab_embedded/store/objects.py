@@ -1,4 +1,4 @@
-"""What every object has in common: apiVersion, kind and the metadata that the server keeps."""
+"""Handles the fields common to all objects: apiVersion, kind and the metadata that the server keeps."""
 
 from __future__ import annotations
 

@@ -48,7 +48,7 @@ from faultlab_embedded.store.watch import Selection, Watcher
 
 Records = list[Record]
 Place = tuple[str, str]
-"""Where an object is inside its resource: namespace (empty for cluster-scoped ones) and name."""
+"""An object's key within its resource: namespace (empty for cluster-scoped ones) and name."""
 
 NAMESPACES = "namespaces"
 EVENTS = "events"
@@ -59,7 +59,7 @@ MAX_KEPT_EVENTS = 5_000
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """How a write is meant.
+    """The options of a write.
 
     `manager`: who writes, for managedFields. `dry_run`: check and answer, store nothing. `strict`: unknown
     fields are an error. `warnings`: collects what the client should be told, where given.

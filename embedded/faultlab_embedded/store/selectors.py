@@ -11,7 +11,7 @@ from faultlab_embedded.store.labels import parse_requirements
 
 LabelMatch = Callable[[Mapping[str, str]], bool]
 FieldMatch = Callable[[str, str, Callable[[], Mapping[str, Any]]], bool]
-"""Of an object's namespace, its name, and a function that gives the whole of it where that is not enough."""
+"""A predicate on an object's namespace, its name and a function that loads the whole object."""
 
 _FALSE_BY_DEFAULT = frozenset(("spec.hostNetwork", "spec.unschedulable"))
 """Selectable flags that are left out where they are false."""

@@ -1,4 +1,4 @@
-"""What a kind adds to the storage of its objects: shape, defaults, checks, and what a write may change."""
+"""Kind-specific storage behaviour: shape, defaults, checks, and what a write may change."""
 
 from __future__ import annotations
 

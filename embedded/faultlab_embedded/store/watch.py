@@ -13,7 +13,7 @@ WATCH_BATCH = 256
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """Which objects of a resource are meant; None stands for all."""
+    """A filter on a resource's objects; None stands for all."""
 
     namespace: str | None = None
     labels: LabelMatch | None = None
@@ -21,7 +21,7 @@ class Selection:
 
     @classmethod
     def parse(cls, namespace: str | None, labels: str | None, fields: str | None) -> Selection:
-        """From the selectors' texts. Raises BadRequest."""
+        """Parses selector strings. Raises BadRequest."""
         return cls(namespace, parse_labels(labels), parse_fields(fields))
 
     def matches(self, record: Record) -> bool:

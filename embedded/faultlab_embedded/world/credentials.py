@@ -1,4 +1,4 @@
-"""What clients and pods need to reach this world's API server, below HOME/pki.
+"""The credentials for this world's API server, stored in HOME/pki.
 
 Tokens are kept from one life of the world to the next; certificates are made anew at each start, so that none
 expires and they name the node's current address.
@@ -23,7 +23,7 @@ from faultlab_embedded.apiserver.credentials import (
 
 ADMIN = "kubernetes-admin"
 DEFAULT_NAMESPACE = "faultlab"
-"""Of the kubeconfig's context."""
+"""The namespace of the kubeconfig's context."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +45,7 @@ class Credentials:
         return token
 
     def server_context(self) -> ssl.SSLContext:
-        """For the API server's listening sockets."""
+        """Builds the TLS context for the API server's listening sockets."""
         return self.certificates.server_context(self.directory)
 
     def write_kubeconfig(self, path: Path, url: str) -> None:

@@ -1,4 +1,4 @@
-"""What can go wrong with a world as a whole."""
+"""Errors in starting, using and stopping a world."""
 
 from __future__ import annotations
 

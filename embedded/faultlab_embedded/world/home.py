@@ -39,7 +39,7 @@ _KEPT_BY_PURGE = ("world.log", "alive", "starting")
 
 @dataclass(frozen=True, slots=True)
 class WorldInfo:
-    """Where a running world is reached."""
+    """The addresses and process ids of a running world."""
 
     home: str
     kubeconfig: str
@@ -48,9 +48,9 @@ class WorldInfo:
     pages_url: str
     """`http://127.0.0.1:PORT`"""
     pid: int
-    """Of the supervisor: SIGTERM to it ends the world."""
+    """The supervisor's PID: SIGTERM to it ends the world."""
     world_pid: int
-    """Of the world's own process (PID 1 of the pods' namespace) as this machine sees it."""
+    """The host PID of the world's process, which is PID 1 of the pods' namespace."""
     started_at: str
     """RFC 3339, UTC."""
     persist: bool
@@ -134,7 +134,7 @@ class Home:
         return True
 
     def lock_alive(self) -> int:
-        """For the supervisor: claims the home.
+        """Takes the supervisor's lock, which claims the home.
 
         The descriptor is the claim. Raises WorldError if it is taken.
         """
@@ -178,7 +178,7 @@ class Home:
             os.close(fd)
 
     def read_info(self) -> WorldInfo | None:
-        """What a world wrote when it was ready; may be a dead one's."""
+        """Reads the info that a world wrote when it became ready; may be a dead one's."""
         try:
             return WorldInfo(**json.loads(self.info.read_text()))
         except (FileNotFoundError, ValueError, TypeError):

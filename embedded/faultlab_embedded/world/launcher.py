@@ -29,7 +29,7 @@ _MAX_LOG_BYTES = 5 * 1024 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Order:
-    """What the launcher passes to the world's process; descriptors are inherited."""
+    """The configuration that the launcher passes to the world's process; descriptors are inherited."""
 
     home: str
     objects: list[Any]

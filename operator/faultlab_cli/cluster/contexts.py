@@ -1,4 +1,4 @@
-"""Which lab a command means: the embedded world of this machine, or the one in a Kubernetes cluster."""
+"""Selects the lab for a command: the embedded world of this machine, or the one in a Kubernetes cluster."""
 
 import contextlib
 from collections.abc import Iterator

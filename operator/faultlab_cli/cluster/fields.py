@@ -1,4 +1,4 @@
-"""What an API server says of fields that a kind does not have, with those that it has.
+"""Adds suggestions to an API server's errors about unknown fields.
 
 The server names the path alone. The lab's own kinds are known here by their generated CRDs.
 """

@@ -27,11 +27,12 @@ from faultlab_kube.kubeconfig import Chosen, Configured, KubeconfigError
 Document = dict[str, Any]
 FIELD_MANAGER = "faultlab-cli"
 DEFAULT_NAMESPACE = "faultlab"
-"""Where neither the command nor the context names one."""
+"""The namespace used if neither the command nor the context names one."""
 CORE = ("", "v1")
 OWN_GROUP = "faultlab.dev"
 STRICT = {"fieldValidation": "Strict"}
-"""Of writes, as kubectl does: a server would drop unknown fields, and say so in a header alone."""
+"""Strict field validation for writes, as in kubectl: a server would drop unknown fields, and say so in a
+header alone."""
 MAX_LISTED = 30
 TABLE = "application/json;as=Table;g=meta.k8s.io;v=v1,application/json"
 
@@ -95,11 +96,11 @@ class Kube:
         self.ends_with_us: Callable[[], bool] = lambda: False
         """Whether it is there for this command alone, and goes with it."""
         self.chosen: Chosen | None = None
-        """What it was opened with."""
+        """The selection that this client was opened with."""
         self.kubectl = "kubectl"
-        """How commands that messages advise begin, so that they reach this cluster and no other."""
+        """The kubectl prefix for suggested commands, so that they reach this cluster."""
         self.options = ""
-        """What `faultlab` is to be given for the same, with a space before it."""
+        """The equivalent options for `faultlab`, with a leading space."""
         self._groups: dict[tuple[str, str], list[Resource]] = {}
 
     def request(self, method: str, path: str, **options: Any) -> httpx.Response:
@@ -304,7 +305,7 @@ def pod_proxy(namespace: str, pod: str, port: int, path: str) -> str:
 
 
 def _instead(wanted: str, known: set[str]) -> str:
-    """What a person may have meant: everything, where that is not too much to read."""
+    """Suggests alternatives: everything, where that is not too much to read."""
     if len(known) <= MAX_LISTED:
         return f"there are {', '.join(sorted(known))}"
     close = difflib.get_close_matches(wanted, known)

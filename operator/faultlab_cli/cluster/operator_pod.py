@@ -52,16 +52,16 @@ class _Observation:
     ready: str | None
     """The pod to ask."""
     state: str = ""
-    """What is wrong, in words, where there is none to ask."""
+    """Describes the problem if no operator is available."""
     advice: str = ""
-    """What to do about it."""
+    """The suggested remedy."""
     hopeless: bool = False
     namespaces: tuple[str, ...] = field(default=())
     """Those that the operator serves; empty: all."""
 
 
 class _Part:
-    """What has come of a file, beside its final place; knows of which version (ETag) it is a part."""
+    """A partial download next to its destination; knows of which version (ETag) it is a part."""
 
     def __init__(self, target: Path) -> None:
         self.file = target.with_name(f".{target.name}.part")
@@ -213,7 +213,8 @@ class OperatorPod:
         return self._explain_absence()
 
     def _explain_absence(self) -> _Observation:
-        """Why there is no pod at all: not installed, installed elsewhere, or kept from being made."""
+        """Explains why there is no operator pod: not installed, installed elsewhere, or kept from being
+        made."""
         where = f"no operator runs in namespace {self.lab_namespace} of {self._kube.origin}"
         path = f"/apis/apps/v1/namespaces/{self.lab_namespace}/deployments/{NAME}"
         deployment = _or_none(lambda: self._kube.find(path))
@@ -299,7 +300,7 @@ def _restarts(pod: Document) -> int:
 
 
 def _or_none(ask: Callable[[], T]) -> T | None:
-    """For what only makes a message better: None where it may not be asked."""
+    """Makes an optional request that only improves a message: None where it may not be asked."""
     try:
         return ask()
     except ApiError:

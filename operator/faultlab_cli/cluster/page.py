@@ -19,7 +19,8 @@ KEY = "faultlab-agent"
 
 
 def page_in(world: WorldInfo, notify: Callable[[str], None] | None = None) -> str:
-    """Of the embedded world. With `notify`, one that has just started is given time to serve it."""
+    """Returns the URL of the embedded world's page. With `notify`, one that has just started is given time to
+    serve it."""
     kube = connect(Path(world.kubeconfig), None)
     if notify is not None:
         OperatorPod(kube).await_ready(notify)
@@ -27,7 +28,8 @@ def page_in(world: WorldInfo, notify: Callable[[str], None] | None = None) -> st
 
 
 def page_of(kube: Kube, operator: OperatorPod) -> str | None:
-    """Of the lab in this cluster, as its operator says; None where it does not know, or is an older one."""
+    """Returns the page URL that this cluster's operator reports; None where it does not know, or is an older
+    one."""
     with contextlib.suppress(CliError, msgspec.DecodeError):
         page = msgspec.json.decode(operator.get("/v1/lab").content, type=Lab).page
         return _with_token(kube, operator.lab_namespace, page) if page else None

@@ -1,4 +1,4 @@
-"""What must be there before a scenario is created, so that a run fails with a sentence and not with time."""
+"""Checks a scenario's prerequisites, so that a run fails with a message instead of a timeout."""
 
 from collections.abc import Callable
 
@@ -9,7 +9,7 @@ from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
 
 NAMESPACE_LABELS = {CHAOS: "enabled", "pod-security.kubernetes.io/enforce": "restricted"}
-"""Of a namespace that a run makes: those that the chart gives to the systems' namespaces."""
+"""The labels of a namespace that a run creates: those that the chart gives to the systems' namespaces."""
 SCENARIO_KINDS = "/apis/faultlab.dev/v1alpha1"
 
 

@@ -1,4 +1,4 @@
-"""What an API server's refusals mean, in words that say what to do."""
+"""Turns API server errors into actionable messages."""
 
 import re
 from typing import Any
@@ -18,7 +18,7 @@ FORBIDDEN = re.compile(
 
 
 def unreachable(url: str, origin: str, error: httpx.TransportError) -> str:
-    """Why no answer came from the API server of `origin` (a context, or the embedded world)."""
+    """Explains why the API server of `origin` (a context, or the embedded world) did not respond."""
     cause = str(error) or type(error).__name__
     if "certificate is not valid for" in cause:
         return (
@@ -34,7 +34,7 @@ def unreachable(url: str, origin: str, error: httpx.TransportError) -> str:
 
 
 def _renewal(origin: str) -> str:
-    """How to come by credentials that are good; kind's command needs the cluster's name."""
+    """Explains how to renew credentials; kind's command needs the cluster's name."""
     kind = re.fullmatch(r"context kind-(\S+)", origin)
     if kind:
         return f"`kind export kubeconfig --name {kind[1]}` writes new credentials"
@@ -66,5 +66,5 @@ def _forbidden(match: re.Match[str], origin: str) -> str:
 
 
 def not_installed(origin: str, what: str) -> str:
-    """For a cluster that lacks a kind of the lab's."""
+    """Explains that the cluster lacks one of the lab's kinds."""
     return f"{origin} does not know {what}: Faultlab's CRDs are not installed there. {INSTALL}"

@@ -14,7 +14,7 @@ from faultlab_embedded.remote.client import ApiServer, PodName, RemoteError, lis
 from faultlab_kube.credentials import CredentialsError, authorization, impersonation
 
 FRESH_S = 5.0
-"""How long the first login is reused."""
+"""The period for which the first login is reused."""
 
 
 def api_server(kube: Kube) -> ApiServer:

@@ -40,8 +40,8 @@ class _Authorized(httpx.Auth):
 
 
 def http_client(chosen: Chosen) -> httpx.Client:
-    """For the context's cluster. Raises CliError for credentials that cannot be used; a plugin is asked with
-    the first request, which then raises CredentialsError."""
+    """Creates an HTTP client for the context's cluster. Raises CliError for credentials that cannot be used;
+    a plugin is asked with the first request, which then raises CredentialsError."""
     context = tls(chosen)
     try:
         return httpx.Client(
@@ -60,7 +60,7 @@ def http_client(chosen: Chosen) -> httpx.Client:
 
 
 def tls(chosen: Chosen) -> ssl.SSLContext:
-    """Whom to trust, and the client's certificate. Raises CliError."""
+    """Configures TLS with the trusted CAs and the client certificate. Raises CliError."""
 
     def trusted() -> ssl.SSLContext:
         return httpx.create_ssl_context(trust_env=_trusts_environment(chosen))

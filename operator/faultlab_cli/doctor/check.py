@@ -16,7 +16,7 @@ _NOT_FOUND: Final = 127
 
 @dataclass(frozen=True)
 class Check:
-    """What was looked for, and what was found."""
+    """One diagnostic check and its result."""
 
     name: str
     status: Status
@@ -29,7 +29,7 @@ class Check:
 
 
 class Answer(NamedTuple):
-    """How a program ended; `code` 127 if it could not be started or took too long."""
+    """The result of running a program; `code` 127 if it could not be started or took too long."""
 
     code: int
     output: str
@@ -65,7 +65,7 @@ class Machine:
             return None
 
     def program(self, name: str) -> str | None:
-        """Where a program on the PATH is."""
+        """Finds a program on the PATH."""
         return shutil.which(name)
 
     def run(self, command: Sequence[str]) -> Answer:
@@ -91,7 +91,7 @@ class Machine:
         return os.cpu_count() or 1
 
     def free_disk_bytes(self) -> int:
-        """Where the user's worlds are kept."""
+        """Returns the free space on the disk that holds the user's worlds."""
         return shutil.disk_usage(Path.home()).free
 
     def distribution(self) -> Literal["debian", "ubuntu", "fedora", "other"]:

@@ -1,4 +1,5 @@
-"""What the kernel lets this user do: namespaces, networks, packet filters. All found by trying."""
+"""Checks the kernel features available to this user: namespaces, networks, packet filters. All found by
+trying."""
 
 import json
 import sys
@@ -47,7 +48,8 @@ def linux_checks(machine: Machine) -> list[Check]:
 
 
 def unshare_command(machine: Machine) -> list[str]:
-    """How the embedded world's namespaces are made: as root without a user namespace."""
+    """Builds the command that creates namespaces as the embedded world does: as root without a user
+    namespace."""
     user = [] if machine.is_root() else ["--user", "--map-root-user"]
     return ["unshare", *user, "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"]
 

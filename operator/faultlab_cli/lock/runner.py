@@ -1,4 +1,4 @@
-"""What `faultlab lock` does: acquire, run, extend, end the command when the lock is lost, release."""
+"""Implements `faultlab lock`: acquire, run, extend, end the command when the lock is lost, release."""
 
 import math
 import os

@@ -28,7 +28,7 @@ POLL_S: Final = 0.05
 KILL_AFTER: Final = 0.9
 """The share of the grace period after which SIGKILL is sent. The rest is time for it to take effect."""
 NOTICE_AFTER_S: Final = 2.0
-"""How long processes may outlive the command before the user is told why the lock is still held."""
+"""The delay before reporting that processes which outlive the command still hold the lock."""
 
 
 class Renewed(NamedTuple):
@@ -51,14 +51,14 @@ class Abort(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """How a job ended."""
+    """The result of a job."""
 
     code: int = 0
     """The command's exit code, or 128 plus the signal that ended it."""
     aborted: str = ""
-    """Why the job was stopped, if it was."""
+    """The reason why the job was stopped, if any."""
     error: str = ""
-    """Why the command could not be started, if it could not."""
+    """The reason why the command could not start, if any."""
 
 
 def supervise(

@@ -1,4 +1,4 @@
-"""What a person points at: `raft,pods`, `all`, `raft demo store`, `raft/demo`, as kubectl takes it."""
+"""Parses resource arguments: `raft,pods`, `all`, `raft demo store`, `raft/demo`, as kubectl takes it."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -15,7 +15,8 @@ class Pointed(NamedTuple):
 
 
 def pointed(kube: Kube, words: Sequence[str]) -> list[Pointed]:
-    """What the words mean; raises CliError where they mix two ways of pointing, or name nothing known."""
+    """Resolves resource arguments; raises CliError where they mix two ways of pointing, or name nothing
+    known."""
     if any("/" in word for word in words):
         return [_pair(kube, word) for word in words]
     kinds, names = words[0], words[1:]

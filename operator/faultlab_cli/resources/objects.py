@@ -183,7 +183,7 @@ def logs(
 
 
 def _events(kube: Kube, resource: Resource, document: Document, namespace: str) -> list[Document]:
-    """Of this object, the last ones, oldest first."""
+    """Fetches the object's latest events, oldest first."""
     selector = f"involvedObject.name={document['metadata']['name']},involvedObject.kind={resource.kind}"
     if "uid" in document["metadata"]:  # not those of an earlier object of this name
         selector += f",involvedObject.uid={document['metadata']['uid']}"

@@ -14,7 +14,7 @@ from faultlab_cli.terminal.plain import Printer
 
 FOREVER = httpx.Timeout(10.0, read=None)
 EXPIRED = 410
-"""What a server answers that no longer knows the version to watch from."""
+"""The HTTP status for an expired watch version."""
 
 
 class Columns:
@@ -139,7 +139,7 @@ def _params(selector: str | None) -> dict[str, str]:
 
 
 def _version(table: Document, name: str | None) -> str:
-    """From where to watch: of a list its own version, of one object the object's."""
+    """Returns the version to watch from: of a list its own version, of one object the object's."""
     rows = table.get("rows") or ()
     if name and rows:
         return _row_version(rows[0])

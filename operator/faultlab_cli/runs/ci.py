@@ -21,7 +21,7 @@ JOB_SUMMARY = "GITHUB_STEP_SUMMARY"
 
 
 class Papers(NamedTuple):
-    """What is wanted for programs and their pages."""
+    """The requested CI reports."""
 
     junit: Path | None = None
     summary: Path | None = None
@@ -35,7 +35,7 @@ class Papers(NamedTuple):
                 check_file(path)
 
     def write(self, verdict: VerdictDocument, folder: Path, page: str | None = None) -> None:
-        """Of a run whose files are in the folder; `page`: its report's address, where it has one."""
+        """Writes the reports of the run in the folder; `page`: its report's address, where it has one."""
         if self.junit:
             _write(self.junit, junit.of_verdict(verdict))
         if self.summary:
@@ -45,7 +45,7 @@ class Papers(NamedTuple):
             show(verdict, self.printed)
 
     def write_failure(self, scenario: str, reason: str) -> None:
-        """Of a run without a verdict."""
+        """Writes the reports of a run without a verdict."""
         if self.junit:
             _write(self.junit, junit.of_failure(scenario, reason, datetime.now(UTC)))
         if self.summary:

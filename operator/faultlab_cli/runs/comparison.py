@@ -47,7 +47,7 @@ def earlier_run(wanted: str, name: str, out: Path | None = None) -> Path:
 
 
 def _scenario(folder: Path) -> str | None:
-    """Whose run it is; None for a folder that another version wrote or somebody spoilt."""
+    """Identifies the run's scenario; None for a folder that another version wrote or somebody spoilt."""
     try:
         verdict = verdict_in(folder)
     except CliError:

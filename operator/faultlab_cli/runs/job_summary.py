@@ -29,7 +29,7 @@ def of_verdict(verdict: VerdictDocument, folder: Path, page: str | None, environ
 
 
 def of_failure(scenario: str, reason: str) -> str:
-    """That of a run which came to no verdict."""
+    """Renders the job summary of a run without a verdict."""
     return f"## {MARKS['Inconclusive']} No verdict: {_text(scenario)}\n\n{_text(reason)}\n\n"
 
 
@@ -57,7 +57,7 @@ def _report(file: Path, page: str | None, environ: Mapping[str, str]) -> str:
 
 
 def _kept_by_ci(file: Path, environ: Mapping[str, str]) -> str | None:
-    """Where the file will be if the job keeps it, as far as the CI system has addresses for that."""
+    """Returns the file's future artifact URL, if the CI system provides one."""
     if environ.get("GITHUB_RUN_ID"):
         project = f"{environ.get('GITHUB_SERVER_URL')}/{environ.get('GITHUB_REPOSITORY')}"
         return f"{project}/actions/runs/{environ['GITHUB_RUN_ID']}#artifacts"
@@ -72,5 +72,5 @@ def _kept_by_ci(file: Path, environ: Mapping[str, str]) -> str | None:
 
 
 def _text(text: str) -> str:
-    """In one line, and without a meaning in Markdown."""
+    """Flattens text to one line and escapes Markdown."""
     return _SPECIAL.sub(r"\\\1", escape_controls(" ".join(text.split())))

@@ -23,12 +23,12 @@ MAX_EVIDENCE: Final = 4000
 """Characters of what proves a failure; verdict.json has it whole."""
 
 _FORBIDDEN: Final = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
-"""What XML 1.0 cannot hold, not even escaped."""
+"""Characters that XML 1.0 forbids even when escaped."""
 
 _OUTCOMES: Final[dict[str, Literal["failure", "error"]]] = {"fail": "failure", "unknown": "error"}
 
 _TYPES: Final = {"failure": "Fail", "error": "Inconclusive"}
-"""What some consumers group by."""
+"""Type names by which some consumers group results."""
 
 
 class _Case(NamedTuple):
@@ -57,7 +57,7 @@ def of_verdict(verdict: VerdictDocument) -> bytes:
 
 
 def of_failure(scenario: str, reason: str, now: datetime) -> bytes:
-    """That of a run which came to no verdict."""
+    """Renders the JUnit report of a run without a verdict."""
     return _document(scenario, (_Case(COUNTS, "error", reason),), began=now)
 
 

@@ -35,7 +35,7 @@ EVENT_STYLES = {
     "HealVerified": "bold blue",
     "PhaseChanged": "bold",
 }
-"""What else members tell is yellow."""
+"""Styles of member events; all others are yellow."""
 ALARM_STYLE = "bold white on red"
 
 

@@ -28,7 +28,7 @@ OF_A_SCENARIO: Final = frozenset(
         "seed",
     }
 )
-"""What a path begins with that counts from the scenario's spec; every other is of the system under load."""
+"""Prefixes of paths relative to the scenario's spec; every other is of the system under load."""
 PREVENT_NOTHING: Final = frozenset({"title", "description", "expect", "cleanup", "timeout", "seed"})
 """Fields that change neither systems, load nor faults."""
 MAX_PREVENTED_BY: Final = 256
@@ -136,7 +136,8 @@ def _system_under_load(spec: Document, setting: str) -> Document:
 
 
 def _put(place: Any, names: Sequence[str], value: Any, text: str, setting: str) -> None:
-    """Where a string stands another one comes, though YAML may take it for something else: off, 1.25."""
+    """Sets a value. A string stays a string, even if YAML would read the new value as another type: off,
+    1.25."""
     *way, last = names
     for name in way:
         place = place[_index(place, name, setting)] if isinstance(place, list) else _child(place, name)

@@ -139,7 +139,7 @@ def _earlier(operator: OperatorPod, runs: Sequence[RunSummary], run: RunSummary,
 
 
 def address(kube: Kube, namespace: str, name: str, uid: str) -> str | None:
-    """Where browsers find the report of the run with this uid, as long as its Scenario is there to say so."""
+    """Returns the report URL of the run with this uid, while its Scenario exists."""
     with contextlib.suppress(CliError):
         scenario = kube.find(f"{SCENARIOS.format(namespace=namespace)}/{name}") or {}
         if scenario.get("metadata", {}).get("uid") == uid:

@@ -34,7 +34,7 @@ OPERATOR_SILENCE_LIMIT_S = 60.0
 SILENCE_NOTICE_S = 2.0
 """A shorter silence is not worth a line."""
 GRACE_S = 90.0
-"""On top of the scenario's own timeout, for deploying, checking and fetching."""
+"""Time added to the scenario's timeout for deploying, checking and fetching."""
 CHILDREN_TIMEOUT_S = 60.0
 SCENARIOS = "/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/scenarios"
 
@@ -61,8 +61,8 @@ def _kind(document: Any) -> str:
 
 
 def namespace_for(scenario: Document, given: str | None, default: str) -> str:
-    """Where it runs: as given, else as its manifest says, else the default. Raises CliError where the
-    first two differ, as kubectl does."""
+    """Selects the run's namespace: as given, else as its manifest says, else the default. Raises CliError
+    where the first two differ, as kubectl does."""
     own = scenario["metadata"].get("namespace")
     if given and own and given != own:
         raise CliError(
@@ -100,7 +100,7 @@ class RunningScenario:
 
     @property
     def _named(self) -> str:
-        """As an argument of other commands."""
+        """Formats the scenario as an argument for other commands."""
         return f"{self.name} -n {self._namespace}{self._kube.options}"
 
     def start(self) -> None:
@@ -217,7 +217,7 @@ class RunningScenario:
         return verdict
 
     def page(self) -> str | None:
-        """Where browsers find the report, as far as the operator knows."""
+        """Returns the report's URL, if the operator knows it."""
         with contextlib.suppress(CliError):
             return ((self._kube.find(self._path) or {}).get("status") or {}).get("reportURL")
         return None
@@ -337,7 +337,7 @@ def run_scenario(
 
 
 def _timeout_s(scenario: dict[str, Any]) -> float:
-    """What was given that is no duration, the API server has refused by now."""
+    """Returns the scenario's timeout. The API server has already rejected invalid durations."""
     from faultlab_operator.resources.duration import Duration
 
     with contextlib.suppress(ValueError):

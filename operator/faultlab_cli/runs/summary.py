@@ -58,7 +58,7 @@ def print_verdict(console: Console, verdict: VerdictDocument, out: Path, page: s
 
 
 def _parts(parts: Sequence[PartRecord]) -> Table:
-    """What was compared, a row for each."""
+    """Renders a row for each compared part."""
     rows = [(part.name, part.expected, part.why, part.happened) for part in parts]
     return _table(("", "expected", "why", "happened"), rows)
 

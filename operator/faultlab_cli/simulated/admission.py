@@ -1,4 +1,4 @@
-"""What an API server says to an object before it takes it: a simulation has none, and asks all the same."""
+"""Validates objects as an API server does: a simulation has none, and asks all the same."""
 
 from faultlab_cli.cluster.fields import with_fields
 from faultlab_cli.cluster.kube import Document

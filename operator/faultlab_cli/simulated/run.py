@@ -46,7 +46,7 @@ class TellingRecorder(Recorder):
         self._log = EventLog(console)
 
     def add(self, *arguments: Any, **fields: Any) -> RunEvent | None:
-        """As Recorder.add."""
+        """Records an entry of the simulated run."""
         event = super().add(*arguments, **fields)
         if event is not None:
             self._log.print(event)

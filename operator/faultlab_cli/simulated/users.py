@@ -62,7 +62,8 @@ class Users:
             world.loop.after(ONE_WAY_NS, user.switch, self._worker.new_client())
 
     def finish(self) -> None:
-        """As `POST /faultlab/finish`: ends the load, reads everything once more, closes the history."""
+        """Simulates `POST /faultlab/finish`: ends the load, reads everything once more, closes the
+        history."""
         if self._worker.phase in ("starting", "running") or (self._ended and self._worker.drained):
             ending = greenlet(self._end, parent=self._hub)
             self.world.loop.after(0, ending.switch)
@@ -74,7 +75,7 @@ class Users:
             self._follow_plan()
 
     def _follow_plan(self) -> None:
-        """As `faultlab.load.steering` does it in a load pod."""
+        """Follows the load plan as a load pod does."""
         assert self._begun_at_ns is not None
         worker, loop = self._worker, self.world.loop
         if worker.phase not in ("starting", "running"):
@@ -95,7 +96,7 @@ class Users:
         loop.after(LOOK_NS, self._follow_plan)
 
     def status(self) -> LoadStatus:
-        """As `GET /faultlab/status`."""
+        """Simulates `GET /faultlab/status`."""
         worker = self._worker
         totals = worker.recorder.totals
         return LoadStatus(
@@ -158,13 +159,13 @@ class _Waiting:
         self._over = False
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As Slot.resolve: the answer sets out."""
+        """Completes the request: the answer sets out."""
         world = self._users.world
         if world.network.hears(self._users.pod, self._member):
             world.loop.after(ONE_WAY_NS, self._wake, (result, member, term))
 
     def wait(self, timeout_s: float) -> Any:
-        """What came; None when nothing came in time."""
+        """Waits for the reply; None when nothing came in time."""
         self._users.world.loop.after(int(timeout_s * 1e9), self._wake, None)
         return self._users.put_aside()
 

@@ -59,7 +59,7 @@ from faultlab_operator.systems.raft.children import founding, peer_addresses, ra
 from faultlab_operator.systems.raft.resource import RaftCluster
 
 _TICKS_PER_HEARTBEAT = 5
-"""As in the process (raft/settings.py)."""
+"""Matches the setting of a real Raft member."""
 
 
 class SimulatedWorld:
@@ -72,7 +72,7 @@ class SimulatedWorld:
         self.directory = directory
         self.seed = seed
         self.progress = Progress()
-        """What the run's record says."""
+        """The run's recorded progress."""
         self.recorder = recorder
         self.sim = SimWorld(Streams(seed), _options(scenario), _broken_rule(scenario), keep_events=True)
         self._clock = MachineClock(self.sim.loop, 1.0, 0, 0)
@@ -104,7 +104,7 @@ class SimulatedWorld:
         self._record_events()
 
     async def observe(self) -> Observation:
-        """As World.observe."""
+        """Returns the current state of the simulated run."""
         return Observation(
             systems={self._system: self._see_system()},
             refusals=(),  # it was admitted with everything that it creates
@@ -117,7 +117,7 @@ class SimulatedWorld:
         )
 
     async def perform(self, action: Action) -> None:
-        """As World.perform."""
+        """Carries out a scenario action in the simulation."""
         match action:
             case ApplySystem() if not self._deployed:
                 self._deployed = True
@@ -253,7 +253,7 @@ def only_cluster(scenario: Scenario) -> RaftCluster:
 
 
 def _config(scenario: Scenario) -> RaftConfig:
-    """What each member would read on a cluster."""
+    """Builds the configuration that each member would read on a cluster."""
     cluster = only_cluster(scenario)
     return raft_config(cluster, founding(cluster, cluster.spec.replicas))
 

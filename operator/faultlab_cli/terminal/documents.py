@@ -7,7 +7,7 @@ from faultlab_cli.terminal.escaping import escape_json
 
 
 class Output(StrEnum):
-    """What `--output` takes."""
+    """The values of `--output`."""
 
     table = "table"
     json = "json"

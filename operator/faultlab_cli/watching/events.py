@@ -23,7 +23,7 @@ from faultlab_cli.watching.stream import KEPT_S, Connection, Feed, follow, until
 from faultlab_cli.watching.words import MarkExtractor
 
 HOLD_S: Final = 0.4
-"""Who follows gets each line so much later: what several tell of one moment comes out of order."""
+"""The delay of each line when following: what several tell of one moment comes out of order."""
 
 Show = Callable[[Mark], None]
 
@@ -77,7 +77,7 @@ def seconds_back(since: str) -> int:
 
 
 def print_trouble(trouble: str) -> None:
-    """On standard error, so that it is none of the events."""
+    """Prints a problem to standard error, apart from the events."""
     typer.echo(f"No news: {single_line(trouble)}" if trouble else "Reconnected to the lab.", err=True)
 
 
@@ -112,7 +112,8 @@ def printer(console: Console, *, namespaces: bool = False) -> Show:
 
 
 def documents(output: Output) -> Show:
-    """As the operator's stream has them: JSON with one on each line, YAML with one after the other."""
+    """Formats events as in the operator's stream: JSON with one on each line, YAML with one after the
+    other."""
 
     def show(mark: Mark) -> None:
         text = escape_json(msgspec.json.encode(mark).decode())

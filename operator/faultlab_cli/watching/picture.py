@@ -11,10 +11,10 @@ from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.watching.state import Condition, LabState
 
 SLOT_MS: Final = 1000
-"""What one column of a lane covers."""
+"""The time covered by one column of a lane."""
 LONGEST_LANE: Final = 120
 NARROWEST_LANE: Final = 10
-"""In less nothing can be seen: then there is none."""
+"""The minimum readable width of a lane. If less is available, then there is none."""
 LONGEST_NAME: Final = 24
 INDENT: Final = 2
 SHARDED: Final = "ShardedStore"
@@ -29,7 +29,7 @@ MARKS: Final[dict[Condition, tuple[str, str]]] = {
 """The first that was so in a slot is what it shows."""
 STANDS: Final = ("━", "magenta")
 SOME_FAILED: Final = ("·", "dim")
-"""As they do in good runs: a compare-and-set finds another value, a full node refuses."""
+"""Some operations fail even in good runs: a compare-and-set finds another value, a full node refuses."""
 MOST_FAILED: Final = ("!", "yellow")
 UNKNOWN: Final = ("?", "red")
 """Nobody knows whether they happened."""
@@ -243,7 +243,7 @@ def _by_slot(counts: Iterable[tuple[int, int]], window: _Window) -> list[int]:
 
 
 def _is_shown(fault: Fault, window: _Window) -> bool:
-    """What stands or is to stand, and what was over within the lanes' time."""
+    """Tests whether a fault is pending, is active or ended within the lanes' time window."""
     if fault.phase in ("waiting", "standing", "healing"):
         return True
     return fault.began_ms is not None and (fault.ended_ms or window.end_ms) > window.begin_ms

@@ -17,10 +17,10 @@ from faultlab_cli.watching.state import LabState
 from faultlab_cli.watching.stream import Connection, Feed, follow, until_now
 
 BACK_S: Final = LONGEST_LANE * SLOT_MS // 1000
-"""So that lanes are full from the beginning."""
+"""The history requested at startup to fill the lanes."""
 FRAME_S: Final = 0.2
 PIPE_COLUMNS: Final = 120
-"""Without a terminal nobody says how wide it is to be."""
+"""The output width without a terminal."""
 UP: Final = ("k", "\x1b[A", "\x1bOA")
 DOWN: Final = ("j", "\x1b[B", "\x1bOB")
 
@@ -61,7 +61,7 @@ def watch(operator: OperatorPod, console: Console, namespace: str | None = None)
 
 
 def _page(lines: list[Text], first: int, width: int, height: int, trouble: str) -> list[Text]:
-    """As much as there is room for, above a line that says what can be done."""
+    """Renders as much as fits above the line of key hints."""
     room = max(height - 1, 1)
     shown = lines[first : first + room]
     shown += [Text()] * (room - len(shown))

@@ -35,15 +35,15 @@ class LabState:
         self._namespace = namespace
         self.world = ""
         self.at_ms = 0
-        """Of the latest change, by the operator's clock."""
+        """The time of the latest change, on the operator's clock."""
         self.systems: dict[str, System] = {}
         self.loads: dict[str, Load] = {}
         self.faults: dict[str, Fault] = {}
         self.runs: dict[str, Run] = {}
         self.lanes: dict[tuple[str, str], deque[tuple[int, Condition]]] = {}
-        """By system and member: since when it was how."""
+        """State history by system and member: since when it was how."""
         self.ticks: dict[str, deque[tuple[int, Slice]]] = {}
-        """By load, with the end of each."""
+        """Ticks by load, each with its end time."""
 
     def apply(self, change: Change) -> None:
         self.at_ms = max(self.at_ms, change.at_ms)
@@ -91,7 +91,7 @@ class LabState:
                 self.runs[state.id] = state
 
     def _forget(self) -> None:
-        """What was kept of things that are gone."""
+        """Drops the state of deleted objects."""
         self.lanes = {key: lane for key, lane in self.lanes.items() if key[0] in self.systems}
         self.ticks = {load: ticks for load, ticks in self.ticks.items() if load in self.loads}
 

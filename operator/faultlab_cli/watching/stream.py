@@ -1,4 +1,4 @@
-"""Whatever changes in the lab, as the operator streams it; taken up where it broke off."""
+"""Follows the operator's stream of changes; taken up where it broke off."""
 
 import queue
 import threading
@@ -16,7 +16,7 @@ from faultlab_cli.errors import CliError
 
 PATH: Final = "/v1/lab/stream"
 KEPT_S: Final = 3600
-"""How far back the operator remembers."""
+"""The length of the operator's history."""
 MARGIN_S: Final = 5
 """A new operator begins anew: it is asked for a little more than was missed, as its clock may differ."""
 PAUSE_S: Final = 1.0
@@ -33,7 +33,7 @@ class Connection(NamedTuple):
     """The stream broke off, or goes on again."""
 
     trouble: str
-    """In words; empty once it goes on."""
+    """Describes the interruption; empty once it goes on."""
 
 
 News: TypeAlias = Change | Connection
@@ -97,7 +97,8 @@ class Feed:
         threading.Thread(target=self._run, args=(news,), name="lab's stream", daemon=True).start()
 
     def take(self, wait_s: float) -> list[News]:
-        """What has come; waits so long for the first at most. Raises what the stream ended with."""
+        """Returns the received items; waits so long for the first at most. Raises what the stream ended
+        with."""
         found: list[News] = []
         try:
             each = self._waiting.get(timeout=wait_s)
@@ -120,7 +121,8 @@ class Feed:
 
 
 def until_now(feed: Feed, back_s: int) -> Iterator[Change]:
-    """What happened up to now, of a feed that began `back_s` ago; raises CliError where the stream breaks."""
+    """Returns the changes so far of a feed that began `back_s` ago; raises CliError where the stream
+    breaks."""
     now_ms: int | None = None
     deadline = time.monotonic() + LONGEST_WAIT_S
     while time.monotonic() < deadline:

@@ -1,4 +1,4 @@
-"""What members, faults and scenarios tell, as one sequence of marks. Pure."""
+"""Merges the events of members, faults and scenarios into one sequence of marks. Pure."""
 
 from collections import OrderedDict
 from collections.abc import Iterator
@@ -10,22 +10,23 @@ from faultlab.contract.member import Weight
 from faultlab.contract.observatory import Change, Fault, Lab, Mark, Run
 
 MOST_REMEMBERED: Final = 20_000
-"""Of what was told; the oldest is forgotten."""
+"""The limit on remembered events; the oldest is forgotten."""
 QUIET_MS: Final = 10_000
-"""What a member says again sooner is left out: one that is cut off campaigns several times a second."""
+"""A member's repeats within this period are suppressed: one that is cut off campaigns several times a
+second."""
 
 
 class MarkExtractor:
     """Tells each thing once, however often the lab's state is sent."""
 
     def __init__(self, since_ms: int, namespace: str | None = None) -> None:
-        """What happened before is left out, and what is of another namespace (None: nothing)."""
+        """Filters out earlier events and those of other namespaces (None: nothing)."""
         self._since_ms = since_ms
         self._namespace = namespace
         self._reported: OrderedDict[tuple[str | None, str], int] = OrderedDict()
 
     def new_marks(self, change: Change) -> Iterator[Mark]:
-        """What is new in it."""
+        """Yields the marks in a change that have not been reported yet."""
         match change:
             case Lab():
                 for fault in change.faults:
@@ -57,7 +58,7 @@ class MarkExtractor:
 
 
 def namespace_of(id_: str) -> str:
-    """Of a system, load or fault."""
+    """Returns the namespace of a system, load or fault."""
     return id_.partition("/")[2].partition("/")[0]
 
 

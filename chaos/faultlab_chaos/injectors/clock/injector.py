@@ -29,11 +29,11 @@ MAX_PODS: Final = 16
 MAX_JUMP_MS: Final = 366 * 24 * 3_600_000
 MAX_PPM: Final = 1_000_000
 REMEMBERED_S: Final = 30.0
-"""How long those are looked at whose shift has ended."""
+"""The period for which clocks are still read after their shift has ended."""
 NEAR_NS: Final = 50_000_000
 TRUE_NS: Final = 5_000_000
 NEAR_PPM: Final = 400
-"""What looking for 20 ms may be wrong by on a busy machine."""
+"""Tolerance of a 20 ms drift measurement on a busy machine."""
 SAME_NS: Final = 10_000
 """A clock that is no further from the true one is the true one, also while that one is being corrected."""
 
@@ -42,7 +42,7 @@ _Key = tuple[bytes, bytes]
 
 
 class _Names(NamedTuple):
-    """What a note has only digests of."""
+    """The full names whose digests a note stores."""
 
     injection: str
     owner: str
@@ -57,7 +57,7 @@ class _Shift:
     note: Note
     container: Container
     until: int
-    """By the monotonic clock, in ns."""
+    """The deadline in monotonic nanoseconds."""
 
 
 class ClockInjector:
@@ -97,7 +97,7 @@ class ClockInjector:
         return [self._shift(owner, wish, pod, found[_alone(pod)]) for wish in wishes for pod in wish.pods]
 
     def standing(self) -> list[InjectionState]:
-        """What the clocks of those concerned say, told from their own code and memory."""
+        """Reports the targets' clocks, read from their own code and memory."""
         now = time.monotonic_ns()
         shifts = [shift for shift in self._shifts.values() if shift.until - now >= 1_000_000]
         ended = list(self._ended.values())
@@ -172,7 +172,8 @@ class ClockInjector:
         return _state(shift.names, "", wish.lease_ms)
 
     def _end(self, key: _Key) -> None:
-        """At once; a process that cannot be stopped keeps code that does nothing any more."""
+        """Ends shifting immediately; a process that cannot be stopped keeps code that does nothing any
+        more."""
         shift = self._shifts.pop(key)
         if not _runs(shift.container):
             return
@@ -184,7 +185,8 @@ class ClockInjector:
         self._ended[key] = shift
 
     def _read_clocks(self, containers: set[Container]) -> dict[Container, Clocks | str]:
-        """What their clocks say, or why they cannot be read; without those that have ended."""
+        """Returns each container's clocks or the reason why they are unreadable; without those that have
+        ended."""
         running = {container.pid: container for container in containers if _runs(container)}
         try:
             clocks = self._probe.read_clocks(list(running))
@@ -194,7 +196,7 @@ class ClockInjector:
 
 
 class Difference(Protocol):
-    """What is not as it should be; empty if all is."""
+    """Describes a deviation from the requested state; empty if all is."""
 
     def __call__(self, note: Note, clocks: Clocks, /) -> str: ...
 
@@ -244,7 +246,7 @@ def _runs(container: Container) -> bool:
 
 
 def _alone(pod: PodRef) -> PodRef:
-    """To be found by its container only, never by the pod's sandbox."""
+    """Returns a reference that matches only the container, never the pod's sandbox."""
     return msgspec.structs.replace(pod, uid="")
 
 

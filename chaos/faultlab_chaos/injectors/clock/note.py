@@ -25,7 +25,7 @@ class Note(NamedTuple):
     wall: bool
     monotonic: bool
     began: int
-    """By the monotonic clock, in ns."""
+    """The start time in monotonic nanoseconds."""
 
     @classmethod
     def of(cls, owner: str, wish: ClockInjection, pod: PodRef, began: int = 0) -> "Note":

@@ -28,7 +28,7 @@ from faultlab_chaos.tracing.vdso import Vdso, is_writable, section_headers, vdso
 
 MACHINE: Final = "x86_64"
 _REACH: Final = 2**31 - 2**20
-"""How far a relative jump goes, less a margin for the sizes of the vDSO and the trampoline."""
+"""The range of a relative jump, less a margin for the sizes of the vDSO and the trampoline."""
 _USER_SPACE_END: Final = 2**47 - PAGESIZE
 
 
@@ -43,7 +43,7 @@ class Patch(NamedTuple):
 
 @cache
 def trampoline() -> Trampoline:
-    """For this node's kernel. Raises KernelRefused where clocks cannot be shifted."""
+    """Returns the trampoline for this node's kernel. Raises KernelRefused where clocks cannot be shifted."""
     machine = os.uname().machine
     if machine != MACHINE:
         raise KernelRefused(f"clocks can only be shifted on {MACHINE}, and this node is {machine}")

@@ -24,9 +24,9 @@ class Seen(NamedTuple):
     """A clock as a process sees it."""
 
     shift_ns: int
-    """How far it is ahead of the true one."""
+    """The offset from the true clock."""
     ppm: int
-    """How much faster it runs than the true monotonic clock: -1,000,000 stands still."""
+    """The drift relative to the true monotonic clock: -1,000,000 stands still."""
 
 
 class Clocks(NamedTuple):
@@ -37,7 +37,7 @@ class Clocks(NamedTuple):
 
 
 class ClockProbe:
-    """To look through, at any number of processes at once. Not for two threads at once."""
+    """Reads the clocks of many processes at once. Not for two threads at once."""
 
     def __init__(self, patience_s: float | None = None) -> None:
         self._patience_s = patience_s or PATIENCE_S
@@ -52,7 +52,7 @@ class ClockProbe:
             self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
     def read_clocks(self, processes: Collection[int]) -> dict[int, Clocks]:
-        """What the clocks of these processes say; without those that cannot be looked into.
+        """Reads the clocks of these processes; without those that cannot be looked into.
 
         Raises KernelRefused when nothing can be seen now.
         """
@@ -97,7 +97,8 @@ class ClockProbe:
 
 
 def _patches(processes: Collection[int]) -> dict[int, str]:
-    """In hex, what the clock_gettime of each readable process jumps to; empty if it is unchanged."""
+    """Returns, in hex, the patch that each readable process's clock_gettime jumps to; empty if it is
+    unchanged."""
     found = {}
     for process in processes:
         with suppress(KernelRefused):

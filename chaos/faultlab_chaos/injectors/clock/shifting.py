@@ -30,11 +30,11 @@ from faultlab_chaos.tracing.worker import tree_of
 TRIES: Final = 5
 """A thread may just be reading a clock as all are stopped."""
 SOON_NS: Final = 5_000_000
-"""Until when a shift is written to end: what is written is there before, and no clock runs back."""
+"""The lead time given to a shift's end: what is written is there before, and no clock runs back."""
 RATE_1: Final = 1 << 32
 STANDS_STILL_PPM: Final = -1_000_000
 CORRECTED_NS: Final = 1_000_000
-"""How far the true wall clock was corrected at least before a shifted one is."""
+"""The smallest correction of the true wall clock that is passed on to a shifted one."""
 
 
 class _Reading(KernelRefused):
@@ -42,7 +42,7 @@ class _Reading(KernelRefused):
 
 
 def note_of(process: int) -> tuple[Note, int] | None:
-    """What shifts the clocks of this process now, and until when. Raises KernelRefused."""
+    """Returns the note and deadline of the process's current shift. Raises KernelRefused."""
     patch = installed(vdso_of(process))
     if patch is None or patch.note is None or patch.settings.until <= time.monotonic_ns():
         return None
@@ -99,7 +99,7 @@ def _expire(container: Container, note: Note) -> list[Vdso]:
 
 
 def _patches(container: Container) -> Iterator[tuple[Vdso, Patch | None]]:
-    """Of all processes but those that have just ended."""
+    """Returns the patches of all processes that are still running."""
     for process in tree_of(container.pid):
         vdso = None
         try:
@@ -156,7 +156,7 @@ def _write(hold: Hold, vdso: Vdso, note: Note, until: int) -> None:
 
 
 def _place_of(thread: Path) -> int:
-    """Where a thread that stands still will go on."""
+    """Returns the address at which a stopped thread will resume."""
     try:
         syscall_fields = (thread / "syscall").read_text().split()
     except OSError as error:
@@ -167,7 +167,7 @@ def _place_of(thread: Path) -> int:
 
 
 def _settings(note: Note, now: int, ahead: int) -> Settings:
-    """From now on; `ahead` is what its monotonic clock is to be ahead by.
+    """Builds settings that take effect now; `ahead` is what its monotonic clock is to be ahead by.
 
     All processes of a container have one wall clock, however late they were started.
     """
@@ -182,7 +182,7 @@ def _settings(note: Note, now: int, ahead: int) -> Settings:
 
 
 def _from_monotonic(clock: int) -> int:
-    """How far this clock is ahead of the monotonic one, of several looks by the least disturbed."""
+    """Measures this clock's offset from the monotonic clock, using the least disturbed sample."""
     precise = {5: time.CLOCK_REALTIME, 6: time.CLOCK_MONOTONIC}.get(clock, clock)
     if precise == time.CLOCK_MONOTONIC:
         return 0

@@ -1,4 +1,4 @@
-"""How a process is told another time: its vDSO's functions jump to our code. Pure.
+"""Builds the patch that shifts a process's clocks: its vDSO's functions jump to our code. Pure.
 
 A patch holds the settings, the code (`trampoline.c`) that reads them at every call, and a note that says
 whose it is. The settings include a deadline, so the shift ends by itself. Offsets are relative to the start
@@ -37,24 +37,24 @@ _MOVABLE: Final = (
 
 
 class Settings(NamedTuple):
-    """As `struct settings` in `trampoline.c` has them; times in ns."""
+    """Mirrors `struct settings` in `trampoline.c`; times in ns."""
 
     shown: tuple[int, ...]
-    """By clock id, what it was to say at `began`; 0: it is not shifted."""
+    """The shifted reading at `began`, by clock id; 0: it is not shifted."""
     began: int
-    """By the true monotonic clock."""
+    """The start time on the true monotonic clock."""
     rate: int
-    """What is added for each ns since then, in 2**-32."""
+    """The drift per nanosecond since `began`, in units of 2**-32."""
     span: int
     left: int
-    """What monotonic clocks are ahead by when it is over."""
+    """The offset that monotonic clocks keep after the shift."""
 
     @property
     def until(self) -> int:
         return self.began + self.span
 
     def ahead(self, now: int) -> int:
-        """How far the monotonic clock is ahead of the true one."""
+        """Returns the monotonic clock's offset from the true one."""
         if not self.shown[1] or now >= self.until:
             return self.left
         return self.shown[1] - self.began + ((now - self.began) * self.rate >> 32)
@@ -89,7 +89,7 @@ class Trampoline:
         """Offset -> the bytes that the jumps to a patch replace."""
 
     def code(self, offset: int) -> bytes:
-        """What lies between the settings and the note of a patch at `offset`."""
+        """Returns the code between the settings and the note of a patch at `offset`."""
         length = len(self._prologue)
         moved = self._prologue + _jump(offset + ORIGINAL + length, self._clock + length)
         return moved + CODE[ORIGINAL + len(moved) :]
@@ -100,7 +100,8 @@ class Trampoline:
         return {offset: patch} | {entry: _jump(entry, offset + at) for entry, at in self._targets.items()}
 
     def offset_in(self, image: bytes) -> int | None:
-        """Where the patch of this vDSO is; None if it has none. Raises KernelRefused for a foreign vDSO."""
+        """Returns the offset of this vDSO's patch; None if it has none. Raises KernelRefused for a foreign
+        vDSO."""
         if image[:64] != self.pristine[:64]:
             raise KernelRefused("it is not a 64-bit process of this kernel")
         if image.startswith(self.originals[self._clock], self._clock):
@@ -121,12 +122,12 @@ def decode(patch: bytes) -> tuple[Settings, Note | None]:
 
 
 def deadline_update(address: int, settings: Settings) -> tuple[int, bytes]:
-    """Where and what to write to change only the deadline of the patch at `address`."""
+    """Returns the write that changes only the deadline of the patch at `address`."""
     return address + SETTINGS_BYTES - 16, struct.pack("<Qq", settings.span, settings.left)
 
 
 def clock_update(address: int, clock: int, shown: int) -> tuple[int, bytes]:
-    """Where and what to write to change only what one clock showed at `began`."""
+    """Returns the write that changes only one clock's reading at `began`."""
     return address + 8 * clock, struct.pack("<q", shown)
 
 
@@ -135,7 +136,7 @@ def _jump(source: int, target: int) -> bytes:
 
 
 def _movable(begins: bytes) -> int:
-    """How many bytes of whole instructions have to make room for a jump."""
+    """Counts the bytes of whole instructions that a jump displaces."""
     at = 0
     while at < _JUMP_BYTES:
         instruction = next((each for each in _MOVABLE if begins.startswith(each, at)), None)

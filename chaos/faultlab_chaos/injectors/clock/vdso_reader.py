@@ -23,8 +23,8 @@ LOOK_S = 0.02
 TRIES = 40
 
 Sample = dict[int, tuple[int, int, int]]
-"""By clock id: the true monotonic time, how far the clock is ahead of that, and of the true one of its
-kind."""
+"""Readings by clock id: the true monotonic time, how far the clock is ahead of that, and of the true one of
+its kind."""
 
 Reader = Callable[[int], int]
 """Clock id -> its time in ns."""
@@ -34,13 +34,13 @@ _timespec = (ctypes.c_long * 2)()
 
 
 def true_ns(clock: int) -> int:
-    """By the kernel itself: libc's `syscall` bypasses the vDSO."""
+    """Reads a clock from the kernel: libc's `syscall` bypasses the vDSO."""
     _libc.syscall(CLOCK_GETTIME, clock, _timespec)
     return _timespec[0] * 1_000_000_000 + _timespec[1]
 
 
 def ahead(read: Reader, clock: int, true_clock: int) -> tuple[int, int]:
-    """What the true clock says, and how far the shown one is ahead of it, in ns: of many looks the least
+    """Returns the true time and the shifted clock's offset, in ns: of many looks the least
     disturbed."""
     samples = []
     for _ in range(TRIES):
@@ -53,14 +53,14 @@ def ahead(read: Reader, clock: int, true_clock: int) -> tuple[int, int]:
 
 
 def sample(read: Reader) -> Sample:
-    """At the clocks of one process."""
+    """Samples the clocks of one process."""
     return {
         clock: (*ahead(read, clock, time.CLOCK_MONOTONIC), ahead(read, clock, clock)[1]) for clock in CLOCKS
     }
 
 
 def seen(first: Sample, last: Sample) -> dict[int, tuple[int, int]]:
-    """What two looks at the same clocks tell."""
+    """Computes offset and drift from two samples of the same clocks."""
     readings = {}
     for clock, (now, after, shift) in last.items():
         began, before, _ = first[clock]

@@ -82,7 +82,7 @@ class PartitionInjector:
         return states
 
     def standing(self) -> list[InjectionState]:
-        """In the pods that this agent knows of."""
+        """Returns the active partitions in the pods that this agent knows."""
         states: list[InjectionState] = []
         for inode, place in list(self._places.items()):
             cuts: list[Cut] = self._inside_place(inode, Partitions.read) or []
@@ -302,7 +302,7 @@ def _remove_expired(partitions: Partitions, tables: set[str]) -> None:
 
 
 def _refusal(injection: PartitionInjection) -> str:
-    """Why the whole injection is not applied; empty if nothing speaks against it."""
+    """Returns the reason for refusing the whole injection; empty if nothing speaks against it."""
     refusal = check_sources(injection)
     if refusal:
         return refusal

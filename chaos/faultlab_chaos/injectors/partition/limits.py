@@ -1,4 +1,4 @@
-"""What of a partition is refused: more than a node takes, and addresses that must not be cut."""
+"""Refuses unsafe partitions: more than a node takes, and addresses that must not be cut."""
 
 import ipaddress
 from typing import Final
@@ -20,7 +20,7 @@ def check_partition(injection: PartitionInjection) -> None:
 
 
 def check_sources(injection: PartitionInjection) -> str:
-    """Why the addresses of this injection cannot be cut; empty if they can.
+    """Returns the reason why this injection's addresses cannot be cut; empty if they can.
 
     Not a refusal of the whole request: the owner's other faults are to be renewed all the same.
     """
@@ -40,5 +40,5 @@ def check_sources(injection: PartitionInjection) -> str:
 
 
 def all_sources(rule: DropRule) -> tuple[str, ...]:
-    """Of both families."""
+    """Returns the rule's IPv4 and IPv6 sources."""
     return (*rule.sources, *rule.ipv6_sources)

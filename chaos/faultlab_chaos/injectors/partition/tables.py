@@ -36,7 +36,7 @@ _UNLABELLED_POD: Final = PodRef(namespace="", name="", container_id="")
 
 
 class Label(msgspec.Struct, frozen=True, array_like=True):
-    """What a table says about itself. Left out of the kernel where names are so long that it does not fit."""
+    """Metadata stored with a table. Left out of the kernel where names are so long that it does not fit."""
 
     owner: str
     injection: str
@@ -52,7 +52,7 @@ class Cut(NamedTuple):
     label: Label | None
     sources: tuple[str, ...]
     remaining_ms: int
-    """Until the first of its addresses is heard again; 0: all are."""
+    """The time until the first of its addresses is unblocked; 0: all are."""
 
 
 def table_name(owner: str, injection: str) -> str:
@@ -84,7 +84,7 @@ class Partitions:
         return found
 
     def read(self) -> list[Cut]:
-        """What stands, expired cuts included."""
+        """Returns the installed cuts, including expired ones."""
         cuts: dict[str, Cut] = {}
         for table, comment in sorted(self._kernel.set_comments(_SET).items()):
             if not table.name.startswith(TABLE_PREFIX):

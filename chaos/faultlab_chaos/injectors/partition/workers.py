@@ -43,7 +43,7 @@ class PodWorkers:
         return result
 
     def run(self, namespace: NetworkNamespace, work: Callable[[Partitions], T]) -> T:
-        """As `start`, and waits. Raises NamespaceRefused or what `work` raises."""
+        """Starts `work` and waits for its result. Raises NamespaceRefused or what `work` raises."""
         return self.start(namespace, work).result()
 
     def shutdown(self) -> None:

@@ -27,7 +27,7 @@ from faultlab_chaos.tracing.holds import Hold, Holder, state_of
 MAX_PODS: Final = 64
 MAX_SIGNAL: Final = 64
 GONE_S: Final = 0.5
-"""How long a killed container is waited for before it is said to live on."""
+"""Timeout after which a killed container is reported as still running."""
 ENDED: Final = ("", "Z")
 """States of a process that does nothing any more."""
 
@@ -43,7 +43,7 @@ class _Held:
     pod: PodRef
     hold: Hold
     until: float
-    """By the monotonic clock, when its lease ends."""
+    """The lease's expiry on the monotonic clock."""
 
 
 class ProcessInjector:
@@ -62,7 +62,7 @@ class ProcessInjector:
         self._unseen: dict[tuple[str, str, PodRef], Hold] = {}
         """Killed containers whose runtime has not learned of it."""
         self._killed: dict[str, list[InjectionState]] = {}
-        """By owner, what became of those that it wanted gone."""
+        """The results of kill requests, by owner."""
 
     def check(self, wish: ProcessInjection) -> None:
         check_count(f"pods of {wish.id}", len(wish.held) + len(wish.killed), MAX_PODS)
@@ -85,7 +85,7 @@ class ProcessInjector:
         return held + killed
 
     def standing(self) -> list[InjectionState]:
-        """What is held and seen to stand still from outside, and what was to be gone."""
+        """Returns the pauses that are verified from outside, and the results of kills."""
         now = time.monotonic()
         states = [state for killed in self._killed.values() for state in killed]
         for held in self._held.values():
@@ -162,7 +162,7 @@ class ProcessInjector:
 
 
 def _alone(pod: PodRef) -> PodRef:
-    """To be found by its container only, never by the pod's sandbox."""
+    """Returns a reference that matches only the container, never the pod's sandbox."""
     return msgspec.structs.replace(pod, uid="")
 
 

@@ -40,7 +40,7 @@ _NOT_FORWARDED = _HOP_BY_HOP | {"host", "authorization", "content-length"}
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """What `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT` in a proxy's path means."""
+    """A parsed `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT` from a proxy path."""
 
     scheme: str
     name: str

@@ -13,7 +13,7 @@ from faultlab_embedded.remote.channels import Channel
 
 KEPT_OUTPUT_BYTES = 10_240
 LINGER_S = 1.0
-"""After a program's end whoever else still holds its output is waited for, but no longer."""
+"""Timeout for other processes to close a program's output after it exits."""
 
 
 async def run(launcher: Launcher, pid: int, extra: Extra, timeout_s: float) -> tuple[int, str]:

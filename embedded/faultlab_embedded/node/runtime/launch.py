@@ -63,7 +63,7 @@ class Extra:
     niceness: int = 0
 
     def spec(self) -> dict[str, object]:
-        """What the shim is told."""
+        """Builds the spec passed to the shim."""
         return {
             "mode": "exec",
             "argv": list(self.argv),
@@ -81,7 +81,7 @@ class Process:
     pid: int
     exited: asyncio.Future[int]
     input: Input | None = None
-    """Of a container that has one; closed by whoever waits for its end."""
+    """The container's standard input, if any; closed by whoever waits for its end."""
 
     def signal(self, number: int) -> None:
         """Sends a signal to the process and, where it leads one, to its group. Ended ones ignore it."""

@@ -22,7 +22,7 @@ class Reaper:
         self._early: OrderedDict[int, int] = OrderedDict()
 
     def install(self) -> None:
-        """From now on no other part of the process may call waitpid."""
+        """Starts reaping children. No other part of the process may call waitpid afterwards."""
         asyncio.get_running_loop().add_signal_handler(signal.SIGCHLD, self.reap)
         self.reap()
 

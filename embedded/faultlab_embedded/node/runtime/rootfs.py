@@ -44,8 +44,8 @@ class Bind:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What `plan` decided: directories to expand, entries to leave out, and the binds with their real
-    targets."""
+    """The layout of a container's root: directories to expand, entries to leave out, and the binds with their
+    real targets."""
 
     expand: frozenset[str]
     omit: frozenset[str]

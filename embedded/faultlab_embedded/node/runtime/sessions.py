@@ -9,7 +9,7 @@ import signal
 from pathlib import Path
 
 HANGUP_GRACE_S = 1.0
-"""From SIGHUP to SIGKILL."""
+"""The delay between SIGHUP and SIGKILL."""
 _POLL_S = 0.02
 _KILL_ROUNDS = 50
 

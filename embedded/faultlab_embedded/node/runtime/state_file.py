@@ -10,7 +10,7 @@ _NAMESPACES = {"NEWNET": "net", "NEWPID": "pid", "NEWNS": "mnt", "NEWUTS": "uts"
 
 
 def write(run: Path, container_id: str, pid: int) -> None:
-    """For a container whose program has begun; PIDs are as the world sees them."""
+    """Writes the state file of a started container; PIDs are as the world sees them."""
     directory = run / "containers" / container_id
     directory.mkdir(parents=True, exist_ok=True)
     state = {

@@ -28,7 +28,7 @@ class Stdio:
 
 
 class Input:
-    """Where a process reads from. Owns its descriptor."""
+    """The standard input of a process. Owns its descriptor."""
 
     def __init__(self, fd: int, *, terminal: bool) -> None:
         os.set_blocking(fd, False)
@@ -112,7 +112,7 @@ class Ends:
 
 
 async def read(fd: int, late: asyncio.Event) -> AsyncIterator[bytes]:
-    """What comes out of a pipe or terminal until its end; `late`: no more is waited for, but what is in there
+    """Reads a pipe or terminal to its end; `late`: no more is waited for, but what is in there
     still comes. Nothing is read before it is asked for, so that a slow reader slows the writer."""
     left = _PIPE_BYTES  # as much may be in there at that moment, and others may go on writing
     while left > 0:

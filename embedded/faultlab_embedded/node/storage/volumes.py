@@ -31,7 +31,7 @@ _TOKEN_VOLUME = "kube-api-access"
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """What a pod's files say about the API server."""
+    """The API server access details that are mounted into pods."""
 
     token: Callable[[str, str], str]
     """(namespace, service account) -> bearer token."""
@@ -188,7 +188,8 @@ class PodVolumes:
         }
 
     def _wants_token(self, pod: Object) -> bool:
-        """As Kubernetes: the pod decides, else its ServiceAccount, else yes.
+        """Decides whether to mount a token, as Kubernetes does: the pod decides, else its ServiceAccount,
+        else yes.
 
         One given explicitly counts as well.
         """

@@ -123,7 +123,7 @@ def _schema(kind: Resource) -> Schema:
 
 
 def _owned(kind: Resource, obj: Object, subresource: str | None, *, containers: bool = True) -> FieldSet:
-    """What an object says, without what identifies it and what only the server sets."""
+    """Returns an object's fields, excluding its identity and those that only the server sets."""
     content: Object = {key: value for key, value in obj.items() if key not in ("apiVersion", "kind")}
     meta = {
         key: value

@@ -107,7 +107,7 @@ def changed(
 
 
 def difference(left: FieldSet, right: FieldSet) -> FieldSet:
-    """What is in `left` and not in `right`."""
+    """Returns the fields in `left` but not in `right`."""
     result: FieldSet = {}
     for key, below in left.items():
         if key not in right:
@@ -118,7 +118,7 @@ def difference(left: FieldSet, right: FieldSet) -> FieldSet:
 
 
 def intersection(left: FieldSet, right: FieldSet) -> FieldSet:
-    """What is in both."""
+    """Returns the fields in both sets."""
     result: FieldSet = {}
     for key, below in left.items():
         if key not in right:
@@ -132,7 +132,7 @@ def intersection(left: FieldSet, right: FieldSet) -> FieldSet:
 
 
 def union(left: FieldSet, right: FieldSet) -> FieldSet:
-    """What is in either."""
+    """Returns the fields in either set."""
     result = dict(left)
     for key, below in right.items():
         result[key] = union(left[key], below) if key in left else below

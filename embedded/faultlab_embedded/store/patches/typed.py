@@ -1,4 +1,4 @@
-"""What server-side apply refuses at once: values that are not as the kind's schema declares them.
+"""Type checks for server-side apply, which refuses values that are not as the kind's schema declares them.
 
 Source of rules and wording: sigs.k8s.io/structured-merge-diff, `typed/validate.go`.
 """
