@@ -40,13 +40,13 @@ class OneValue(Observer):
         self._chosen: bytes | None = None
 
     def started(self, member: str, kept: Kept, life: int) -> None:
-        """As Observer.started."""
+        """Records a coverage mark when a member restarts with a ballot."""
         if life > 1 and kept.ballot[0]:
             acceptor = self.members[member] == "acceptor"
             self.reached("acceptor back with its promise" if acceptor else "proposer back")
 
     def heard(self, member: str, message: Message) -> None:
-        """As Observer.heard."""
+        """Records proposed values and coverage marks."""
         match message:
             case Request(args=args):
                 self._proposed.update(args)
@@ -60,7 +60,7 @@ class OneValue(Observer):
                 self.reached("value taken over")
 
     def said(self, member: str, ready: Ready) -> None:
-        """As Observer.said."""
+        """Checks that only proposed values are sent for acceptance, and that learned values agree."""
         for message in ready.messages:
             if isinstance(message, Accept) and message.value not in self._proposed:
                 self.violated(member, f"one value: nobody had proposed {message.value.decode()}")
@@ -70,7 +70,7 @@ class OneValue(Observer):
                 self._choose(member, (event.detail or "").encode(), f"{member} has learned it")
 
     def durable(self, member: str, kept: Kept) -> None:
-        """As Observer.durable."""
+        """Counts durable acceptances; a majority in one ballot chooses the value."""
         if kept.value is None:
             return
         ballot, proposer = kept.accepted
@@ -80,11 +80,11 @@ class OneValue(Observer):
             self._choose(member, kept.value, f"a majority has accepted it in ballot {ballot} of {proposer}")
 
     def asked(self) -> bytes | None:
-        """As Observer.asked."""
+        """Returns the value chosen so far, to check the reply against."""
         return self._chosen
 
     def answered(self, member: str, request: list[bytes], result: Result, remembered: bytes | None) -> None:
-        """As Observer.answered."""
+        """Checks a reply against the chosen value."""
         if isinstance(result, bytes):
             self._choose(member, result, f"{request[0].decode()} was answered so")
         elif remembered is not None and self.members[member] == "proposer":
@@ -102,7 +102,7 @@ class OneValue(Observer):
 
 
 def draw(rng: Random, number: int) -> list[bytes]:
-    """What a client asks next."""
+    """Generates a client's next request."""
     return [b"PROPOSE", b"v%d" % number] if rng.random() < 0.7 else [b"CHOSEN"]
 
 
@@ -116,7 +116,7 @@ SIMULATED = Simulated(
 
 
 class PaxosCase(HostedCase, frozen=True, kw_only=True, rename="camel", forbid_unknown_fields=True):
-    """As Case."""
+    """A reproducible run of Paxos."""
 
     simulated = SIMULATED
     speech = speech_of(

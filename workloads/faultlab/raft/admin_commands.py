@@ -1,4 +1,4 @@
-"""What a member can be told to do over its admin port: to hand over, and to change who the members are."""
+"""Handles the commands of the admin port: leadership transfer and membership change."""
 
 import asyncio
 import hashlib
@@ -30,7 +30,7 @@ _T = TypeVar("_T")
 
 
 def proof_of(cluster: str, key: bytes) -> str:
-    """What an order must carry in KEY_HEADER where the cluster has a peer key."""
+    """Returns the value that admin commands must carry in KEY_HEADER if the cluster has a peer key."""
     return hmac.new(key, f"admin {cluster}".encode(), hashlib.sha256).hexdigest()
 
 

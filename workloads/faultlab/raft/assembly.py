@@ -20,7 +20,7 @@ from .storage.store import Recovered, Storage, open_storage, random_uuid
 
 
 class Parts(NamedTuple):
-    """What a `RaftNode` is made of, and what was found on the way."""
+    """The components of a `RaftNode`, and the state recovered from disk."""
 
     core: Raft
     store: KeyValueStore

@@ -1,4 +1,4 @@
-"""What this package raises, one tree: catch `RaftError` to catch them all."""
+"""The exceptions of this package, all derived from `RaftError`."""
 
 
 class RaftError(Exception):
@@ -24,7 +24,7 @@ class MalformedMessage(RaftError):
 
 
 class BadState(RaftError):
-    """What this member has contradicts itself, or its leader contradicts what is committed: it must end.
+    """The member's state is inconsistent, or its leader contradicts a committed entry. It must exit.
 
     At a start its data is as good as lost (EXIT_DATA)."""
 

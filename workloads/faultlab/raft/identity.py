@@ -59,8 +59,8 @@ def choose_identity(files: FileSystem, config: RaftConfig, name: str) -> Identit
 
 
 def first_configuration(config: RaftConfig, identity: Identity) -> Configuration | None:
-    """What the data directory of a new cluster's member begins with: all members vote. None for any other:
-    a joiner begins with nobody, and who comes back knows better."""
+    """Returns the initial configuration of a new cluster, in which all members vote. Returns None for a
+    member that joins or restarts."""
     if identity.start != "bootstrap":
         return None
     addresses = {peer.name: address_of(peer) for peer in config.members}

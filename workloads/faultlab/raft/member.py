@@ -174,19 +174,19 @@ class RaftMember:
             self._storage.abandon()
 
     def info(self) -> dict[str, dict[str, object]]:
-        """As `Handler.info`."""
+        """Returns the sections of the INFO reply."""
         return info_of(self.status(), len(self._node.store), self._node.store.expiring)
 
     def status(self) -> RaftStatus:
-        """As `Observed.status`."""
+        """Returns the document served at `/status`."""
         return status_of(self._node, self._storage, self._config.cluster, self._started_at, self.not_ready())
 
     def not_ready(self) -> str | None:
-        """As `Observed.not_ready`."""
+        """Returns why the member is not ready, or None if it is."""
         return not_ready(self._node, self._replay_until)
 
     async def metrics(self) -> bytes:
-        """As `Observed.metrics`."""
+        """Renders the Prometheus metrics."""
         metrics = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.metrics")
         links, access = self._transport.links.values(), self._resp.access
         gauges = {
@@ -219,7 +219,7 @@ class RaftMember:
         return rendered
 
     def _first_peers(self) -> dict[str, tuple[str, int]]:
-        """For a joiner, whose own configuration names nobody: whom the file names."""
+        """Returns the peers in the configuration file. A joining member knows no others yet."""
         return {
             peer.id or peer.name: (peer.host, peer.peer_port)
             for peer in self._config.members
@@ -232,7 +232,7 @@ class RaftMember:
         self._disk.run(lambda: _log_removed(job()), lambda: None)
 
     async def _start_admin(self) -> None:
-        """In a thread of its own for the import of aiohttp, which takes longer than a heartbeat."""
+        """Starts the admin server. Importing aiohttp takes longer than a heartbeat, so a thread does it."""
         admin = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.admin")
         self._admin = admin.AdminServer(self)
         await self._admin.start(self._listen, self._address.admin_port)

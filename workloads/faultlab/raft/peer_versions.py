@@ -62,7 +62,7 @@ class PeerVersions:
         return min([LANGUAGE, *(self._versions.get(other, 0) for other in met)])
 
     def _save(self, data: bytes) -> None:
-        """In place: a torn file reads as "unknown", which is safer than an outdated one."""
+        """Overwrites the file in place: a torn file reads as "unknown", which is safer than a stale one."""
         try:
             with closing(self._files.open(self._path, create=True)) as file:
                 file.truncate(0)

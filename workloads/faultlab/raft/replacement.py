@@ -76,13 +76,13 @@ class _Cluster:
         self._name = name
         self._others = [peer for peer in config.members if peer.name != name]
         self._strangers: set[str] = set()
-        """What answers at a member's admin port and is none."""
+        """Servers that respond on a member's admin port but are not members."""
         self._headers = {"Content-Type": "application/json"}
         if config.peer_key_file is not None:
             self._headers[KEY_HEADER] = proof_of(config.cluster, read_key(Path(config.peer_key_file)))
 
     def leaders_status(self) -> RaftStatus:
-        """Of whoever leads now."""
+        """Finds the current leader and returns its status."""
         names = ", ".join(peer.name for peer in self._others)
         log.info(
             "looking for the leader of %s among %s, for %.0f s", self._config.cluster, names, _PATIENCE_S

@@ -22,7 +22,7 @@ CoreRule: TypeAlias = Literal[
     "snapshotWithoutConfiguration",
     "installKeepsLog",
 ]
-"""In the core. Sections of the paper, or of the thesis where the paper has none:
+"""The core's rules, with their sections in the paper or the thesis:
 
 - `staleReads` (6.4): a leader answers reads without asking whether it still leads.
 - `commitWithoutMajority` (5.3): a leader commits what it alone has synced.

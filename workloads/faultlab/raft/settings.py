@@ -1,4 +1,4 @@
-"""From a member's configuration file to the settings of its parts."""
+"""Derives the settings of a member's components from its configuration file."""
 
 import logging
 

@@ -1,4 +1,4 @@
-"""What a member says of itself: `/status`, INFO, and the numbers of `/metrics`."""
+"""Builds a member's `/status`, its INFO reply and the values of `/metrics`."""
 
 from collections.abc import Iterable
 
@@ -94,7 +94,7 @@ def info_of(status: RaftStatus, keys: int, expiring: int) -> dict[str, dict[str,
 
 
 def gauges_of(node: RaftNode, storage: Storage) -> dict[str, tuple[str, float]]:
-    """What goes up and down."""
+    """Returns the node's gauges."""
     core = node.core
     configuration = core.configuration
     return {
@@ -127,7 +127,7 @@ def gauges_of(node: RaftNode, storage: Storage) -> dict[str, tuple[str, float]]:
 
 
 def counters_of(node: RaftNode) -> dict[str, tuple[str, float]]:
-    """What only goes up."""
+    """Returns the node's counters."""
     return {
         "wal_syncs": ("Group commits since the start.", node.syncs),
         "snapshots_taken": ("Snapshots written since the start.", node.snapshots.taken),

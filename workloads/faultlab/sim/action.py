@@ -24,12 +24,12 @@ class Action(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rena
     lasts_ns: int = 0
     """How long it stays before it is taken back; 0: nothing is to be taken back."""
     amount: float = 0.0
-    """What it means depends on the kind, see `describe`."""
+    """A quantity whose meaning depends on the kind; see `describe`."""
     cut: Cut = {}
-    """Of `cut`: who does not hear whom. A `target` changes places with `pivot` first."""
+    """The links that a `cut` action blocks. A `target` first changes places with `pivot`."""
     pivot: str = ""
     voters: tuple[str, ...] = ()
-    """Of `members`: the wanted voters."""
+    """The voters that a `members` action requests."""
     detail: str = ""
 
     def describe(self) -> str:

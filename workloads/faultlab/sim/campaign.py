@@ -24,7 +24,7 @@ processes are told its name."""
 
 
 class Tally(msgspec.Struct):
-    """What a campaign has come to so far."""
+    """The running totals of a campaign."""
 
     runs: int = 0
     failed: list[Outcome] = []

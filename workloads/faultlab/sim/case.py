@@ -30,16 +30,16 @@ class Case(msgspec.Struct, frozen=True, kw_only=True, rename="camel", forbid_unk
     rule: str | None = None
     """The guard that is switched off."""
     violation: str | None = None
-    """What it broke when it was written down."""
+    """The violation found when the case was saved."""
     hash: str = ""
-    """Of the run when it was written down."""
+    """The run's hash when the case was saved."""
 
     def simulate(self, trace: Trace | None) -> Outcome:
         """Runs it; `trace` is called with every event."""
         raise NotImplementedError
 
     def facts(self) -> dict[str, str]:
-        """What a reader wants to know of its options, by their names."""
+        """Returns the main options by name, for the report."""
         raise NotImplementedError
 
     def run(self, trace: list[TraceEvent] | None = None) -> Outcome:

@@ -22,7 +22,7 @@ _DATA = "/*DATA*/"
 
 
 class Headline(msgspec.Struct, frozen=True, rename="camel"):
-    """What the page says above the diagram."""
+    """The heading shown above the diagram."""
 
     title: str
     verdict: str
@@ -40,7 +40,7 @@ def render(headline: Headline, events: Sequence[TraceEvent], speech: Speech) -> 
 
 
 def diagram_data(events: Sequence[TraceEvent], speech: Speech) -> dict[str, Any]:
-    """What the page draws; times are nanoseconds, members are numbers of lanes."""
+    """Returns the data that the page draws. Times are nanoseconds and members are lane numbers."""
     lanes = sorted({event.member for event in events if event.kind in ("started", "sent")}, key=_natural)
     lane_of = {name: place for place, name in enumerate(lanes)}
     end = max((event.at_ns for event in events), default=0)

@@ -19,7 +19,7 @@ class Faults:
         self._world = world
         self._rng: Random = world.streams.crashes
         self.active: dict[int, Undo] = {}
-        """What takes back each action that is in force, by its id."""
+        """The undo function of each active action, by id."""
         self.over = False
         for action in plan:
             world.loop.at(action.at_ns, self._begin, action)
@@ -228,7 +228,7 @@ class Faults:
         "eio": eio,
         "fsync": fsync,
     }
-    """What does each kind of action; None: it cannot be done at the moment."""
+    """The handler for each kind of action. It returns None if the action is not possible now."""
 
 
 def _exchanged(cut: Cut, one: str, other: str) -> Cut:

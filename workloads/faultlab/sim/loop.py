@@ -34,7 +34,7 @@ class Loop:
         heappush(self._agenda, (when_ns, self._order, action, args))
 
     def after(self, delay_ns: int, action: Callable[..., object], *args: Any) -> None:
-        """As `at`, counted from now."""
+        """Schedules an action after a delay."""
         self._order += 1
         heappush(self._agenda, (self.now + delay_ns, self._order, action, args))
 

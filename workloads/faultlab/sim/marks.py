@@ -25,5 +25,5 @@ class Marks:
         self._counts[mark] = count + 1
 
     def counts(self) -> dict[str, int]:
-        """In the order of the registry, those that were reached."""
+        """Returns the counts of the marks reached, in registry order."""
         return {mark: self._counts[mark] for mark in self._known if mark in self._counts}

@@ -11,9 +11,9 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     seed: int
     ok: bool
     violation: str | None
-    """What was broken first; None if nothing was."""
+    """The first invariant violation, or None."""
     hash: str
-    """Of everything that happened: equal for equal runs, in every process."""
+    """A hash of all events, equal for equal runs in any process."""
     marks: dict[str, int]
     """Coverage marks reached, and how often."""
     virtual_s: float
@@ -22,4 +22,4 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     operations: int
     """That clients have begun."""
     history: tuple[Event, ...] = ()
-    """What clients asked and saw."""
+    """The clients' operations and their results."""

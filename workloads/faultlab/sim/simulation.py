@@ -1,4 +1,4 @@
-"""What the simulator has to know of a system, imported when it is asked for."""
+"""Describes each system to the simulator, and imports it on demand."""
 
 from collections.abc import Callable, Mapping
 from importlib import import_module
@@ -11,10 +11,10 @@ from .case import Case
 
 
 class Simulation(NamedTuple):
-    """What many seeds of one system need."""
+    """The functions and data needed to run many seeds of one system."""
 
     system: str
-    """As `faultlab sim` and `faultlab-node` name it."""
+    """The system's name in `faultlab sim` and `faultlab-node`."""
     run_seed: RunSeed
     case_of: Callable[[int, str | None], Case]
     """The whole run of a seed, with the guard that is switched off."""

@@ -23,11 +23,11 @@ class Streams:
         self.crashes = self.stream("crashes")
         """How a process ends."""
         self.clients = self.stream("clients")
-        """What clients ask, whom and when."""
+        """Decides the clients' requests, targets and timing."""
         self.transactions = self.stream("transactions")
         """Which runs have them."""
         self.membership = self.stream("membership")
-        """Who joins and who leaves."""
+        """Decides which members join and leave."""
 
     def stream(self, name: str) -> Random:
         """A generator of its own for `name`; the same name gives the same numbers again."""

@@ -1,4 +1,4 @@
-"""What happened in a run, as events with types: for a text, a diagram, and the hash that tells runs apart.
+"""Records a run as typed events, for the text trace, the diagram and the run's hash.
 
 Every event goes into the hash, so two runs with the same hash did the same things at the same times. An
 event is made as an object only for a sink that asks: most runs want the hash alone.
@@ -92,7 +92,7 @@ class Recorder:
         self._hash = hashlib.blake2b(digest_size=16)
         self._parts: list[str] = []
         self._numbers = array("q")
-        """Of frames: time, what happened, which frame and how long, since the last flush."""
+        """The time, event, number and length of each frame since the last flush."""
 
     def note(self, kind: EventKind, member: str = "", other: str = "", **fields: Any) -> None:
         """An event of now; `fields` as in TraceEvent."""

@@ -12,7 +12,7 @@ class Speech(NamedTuple):
     """How one system's members are told of."""
 
     frame: Callable[[TraceEvent], str]
-    """What a `sent` frame says."""
+    """Describes a `sent` frame."""
     is_routine: Callable[[TraceEvent], bool]
     """Whether it says nothing new, as heartbeats: a text is shorter without it."""
     states: Mapping[str, str]

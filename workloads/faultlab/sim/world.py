@@ -19,7 +19,7 @@ from .trace import Recorder, Trace
 
 
 class World(Generic[NodeT]):
-    """What all systems' worlds have in common."""
+    """The base class of every system's simulated world."""
 
     def __init__(
         self,
@@ -70,14 +70,14 @@ class World(Generic[NodeT]):
         """The process on that machine has ended."""
 
     def machine_of(self, member_id: str) -> Machine[NodeT]:
-        """As transport.Connected."""
+        """Returns the machine that a member runs on."""
         return self.machines[member_id]
 
     def request_sent(self, channel: int) -> None:
-        """As transport.Connected."""
+        """Called when a member sends a request that must not arrive twice."""
 
     def admits(self, changed: Process[Any]) -> bool:
-        """As transport.Connected."""
+        """Returns whether a process may connect although its id was known with other data."""
         raise NotImplementedError
 
     # Processes.
@@ -124,7 +124,7 @@ class World(Generic[NodeT]):
     # What machines call.
 
     def broke(self, process: Process[Any], error: BaseException) -> None:
-        """As machine.World."""
+        """Ends a process that raised. Anything but a disk error is a violation."""
         if process.ended:
             return
         if isinstance(error, OSError):
@@ -134,7 +134,7 @@ class World(Generic[NodeT]):
         self.violated(process.id, f"member broken: {error!r}")
 
     def disk_failed(self, process: Process[Any], error: OSError) -> None:
-        """As machine.World."""
+        """Ends a process whose disk job failed."""
         if process.ended:
             return
         name = process.machine.name

@@ -26,22 +26,23 @@ class CoreConfig(msgspec.Struct, frozen=True, kw_only=True):
     tick_ns: int = 10_000_000
     """How long a tick is: what turns election_ticks into the lease's time."""
     max_clock_drift_percent: int = 10
-    """By how much the rates of two members' monotonic clocks may differ: what the lease assumes."""
+    """The lease assumes that the rates of two members' monotonic clocks differ by at most this much."""
     priorities: dict[str, int] = {}
-    """By member name, 0 where not given: leaders hand over to who has a higher one, and campaigns wait."""
+    """Priority by member name, 0 by default. Leaders hand over to a higher priority; lower ones campaign
+    later."""
     max_inflight_messages: int = 64
     """Appends with entries that a leader sends to one follower ahead of its acknowledgements."""
     max_inflight_bytes: int = 16 * 1024 * 1024
     """Their payload bytes; one append goes always."""
     snapshot_chunk_bytes: int = 256 * 1024
-    """Of a snapshot file in one message."""
+    """Bytes of a snapshot file sent in one message."""
     max_inflight_chunks: int = 4
     """Parts of a snapshot that a leader sends to one follower ahead of its answers."""
     max_entries_bytes_per_message: int = 512 * 1024
     """Payload bytes in one append; one entry goes whatever its size."""
     max_uncommitted_bytes: int = 64 * 1024 * 1024
-    """What may be proposed but not committed, payload and ENTRY_OVERHEAD_BYTES an entry (log.py); beyond it
-    `propose` raises Busy. One batch goes where nothing waits."""
+    """Limit on uncommitted entries, each counted as payload plus ENTRY_OVERHEAD_BYTES (log.py). Beyond it
+    `propose` raises Busy. One batch is always accepted when nothing is pending."""
     max_waiting_reads: int = 65536
     """Reads waiting for their round, beyond which `read_index` raises Busy."""
     max_committed_per_ready: int = 4096

@@ -1,4 +1,4 @@
-"""Who the members are: voters, learners, and where they are reached (thesis, chapter 4).
+"""Cluster membership: voters, learners and their addresses (thesis, chapter 4).
 
 A configuration is an entry of the log. A member uses the latest one in its log, committed or not (4.1).
 Voters change through joint consensus (4.3): while `outgoing` is not empty, every decision takes a majority
@@ -28,7 +28,7 @@ class Address(NamedTuple):
 
 
 class Configuration(msgspec.Struct, frozen=True, array_like=True):
-    """Who votes, who learns. Without voters (a member that waits to be added) nothing can be decided."""
+    """The voters and learners. A member that waits to be added has no voters and can decide nothing."""
 
     voters: tuple[NodeId, ...] = ()
     outgoing: tuple[NodeId, ...] = ()
@@ -82,7 +82,7 @@ class Configuration(msgspec.Struct, frozen=True, array_like=True):
             )
 
     def describe(self) -> str:
-        """For people: `voters a,b,c`, with `outgoing` and `learners` where there are any."""
+        """Formats it as `voters a,b,c`, followed by `outgoing` and `learners` if there are any."""
         parts = [("voters", self.voters), ("outgoing", self.outgoing), ("learners", self.learners)]
         return " ".join(f"{kind} {','.join(nodes)}" for kind, nodes in parts if nodes) or "nobody"
 
@@ -97,7 +97,7 @@ def encode_configuration(configuration: Configuration) -> bytes:
 
 
 def decode_configuration(data: bytes) -> Configuration:
-    """What `encode_configuration` made; raises MalformedMessage for anything else."""
+    """Decodes a configuration entry; raises MalformedMessage for invalid data."""
     try:
         return _decoder.decode(data)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:

@@ -17,7 +17,7 @@ from faultlab.raft.core.ready import CoreEvent
 from faultlab.raft.core.state import State
 
 MAX_HURRIED_CAMPAIGNS = 3
-"""In a row, after the leader's process was seen to end; then the timer is the usual one again."""
+"""Consecutive early campaigns after the leader's process ends, before the normal timeout applies again."""
 _MAX_RANKS_WAITED = 2
 
 CampaignKind = Literal["preVote", "vote", "transfer"]

@@ -1,4 +1,4 @@
-"""What a follower does with its leader's appends and heartbeats (paper, 5.3 and figure 2).
+"""Handles the leader's appends and heartbeats on a follower (paper, 5.3 and figure 2).
 
 The log matching property rests on one check: an append is taken only where the entry before it is the
 same as the leader's. A leader that contradicts what is committed here, or sends other data under the same

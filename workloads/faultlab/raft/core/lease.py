@@ -32,8 +32,7 @@ class Lease:
         self._length_ns = config.election_ticks * config.tick_ns
         self._latest = 0
         self._starts_ns: deque[int] = deque()
-        """Of the heartbeats up to `_latest`, without those that went out longer ago than an election
-        timeout: they are worth nothing any more."""
+        """Send times of the heartbeats up to `_latest`. Those older than an election timeout are dropped."""
         self._until_ns: dict[NodeId, int] = {}
         self._end_ns = 0
         self._dropped = not config.lease

@@ -20,8 +20,8 @@ from faultlab.raft.core.messages import Entry, EntryKind, SnapshotMeta
 from faultlab.raft.errors import BadState, MalformedMessage
 
 ENTRY_OVERHEAD_BYTES = 160
-"""What an entry takes in memory besides its payload, about: the object, its numbers, the header of its bytes,
-its places in lists (measured: 162 with CPython 3.12). Of small entries it is most of what they take."""
+"""Approximate memory per entry besides its payload: object, integers, bytes header and list slots (162
+measured with CPython 3.12). It dominates for small entries."""
 
 _term = attrgetter("term")
 _data = attrgetter("data")
@@ -132,7 +132,7 @@ class RaftLog:
         return max(self.offset - 1, 0)
 
     def bytes_after(self, index: int) -> int:
-        """What the entries beyond `index`, which is not before `offset`, take in memory."""
+        """Returns the memory used by the entries after `index`, which must be at least `offset`."""
         payload = self._ends[-1] - self._ends[index - self.offset]
         return payload + ENTRY_OVERHEAD_BYTES * (self.last_index - index)
 
@@ -142,7 +142,8 @@ class RaftLog:
         return ends[last - offset] - ends[max(after - offset, 0)] if last > offset else 0
 
     def tail_before(self, index: int, share: float) -> int:
-        """What to drop the log up to so that `share` of the payload from the snapshot up to `index` stays."""
+        """Returns the index to compact to, keeping `share` of the payload between the snapshot and
+        `index`."""
         ends = self._ends
         place = min(index, self.last_index) - self.offset
         covered = ends[place] - ends[min(self.snapshot.index - self.offset, place)]
@@ -213,7 +214,7 @@ class RaftLog:
             del self._ends[:count]
 
     def take_unwritten(self) -> list[Entry]:
-        """What the host must write next."""
+        """Returns the entries that the host must write next."""
         if self.written == self.last_index:
             return []
         entries = self._entries[self.written - self.offset :]
@@ -222,7 +223,7 @@ class RaftLog:
         return entries
 
     def take_committed(self, limit: int) -> list[Entry]:
-        """What the host must apply next, at most `limit` entries."""
+        """Returns up to `limit` entries that the host must apply next."""
         if self.applied >= self.commit:
             return []
         first = self.applied - self.offset

@@ -1,4 +1,4 @@
-"""What members say to each other and what they keep: entries, hard state, and the wire form of messages.
+"""Raft's messages, their wire format, and the durable entries and hard state.
 
 Each message is a MessagePack array `[tag, sender, to, term, ...]`; members exchange lists of them. One
 member's entries, votes, commit index and snapshot survive it as `Entry`, `HardState` and `SnapshotMeta`.
@@ -18,10 +18,10 @@ Number: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 
 
 class EntryKind(IntEnum):
-    """What an entry's data is."""
+    """The type of an entry's data."""
 
     COMMAND = 0
-    """For the state machine; empty data is the no-op of a new leader."""
+    """A state machine command. Empty data is the no-op of a new leader."""
     CONFIGURATION = 1
     """An encoded `Configuration`, in force from when it is appended."""
 
@@ -37,7 +37,7 @@ class Entry(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class HardState(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """What must survive a crash besides the entries (paper, figure 2). `commit` may lag behind safely."""
+    """The state besides entries that must survive a crash (paper, figure 2). `commit` may safely lag."""
 
     term: int = 0
     vote: NodeId | None = None
@@ -95,7 +95,7 @@ class Append(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=3):
     commit: Number
     entries: list[Entry]
     language: Number = 1
-    """Of the log's commands, the latest version that the leader knows; members of version 1 do not say it."""
+    """The latest log format version that the leader supports. Members of version 1 omit it."""
 
 
 class AppendResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=4):
@@ -113,7 +113,7 @@ class AppendResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag
     hint_index: Number
     hint_term: Number
     language: Number = 1
-    """As in Append: what the sender knows."""
+    """The latest log format version that the sender supports."""
 
 
 class Heartbeat(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=5):
@@ -128,7 +128,7 @@ class Heartbeat(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=5):
     commit: Number
     round: Number
     language: Number = 1
-    """As in Append."""
+    """The latest log format version that the sender supports."""
 
 
 class HeartbeatResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=6):
@@ -139,9 +139,9 @@ class HeartbeatResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, 
     term: Number
     round: Number
     promise_ns: Number = 0
-    """For so long from then on, on its own clock, it grants nobody a vote (promise.py)."""
+    """The sender grants no vote for this long after the heartbeat, by its own clock (promise.py)."""
     language: Number = 1
-    """As in AppendResponse."""
+    """The latest log format version that the sender supports."""
 
 
 class TimeoutNow(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=7):
@@ -164,7 +164,7 @@ class InstallSnapshot(msgspec.Struct, frozen=True, array_like=True, gc=False, ta
 
 
 class SnapshotResponse(msgspec.Struct, frozen=True, array_like=True, gc=False, tag=9):
-    """Of the snapshot at `index` the sender has written all before byte `offset`, and wants it from there.
+    """Acknowledges the snapshot at `index` up to byte `offset`, and asks for the rest.
 
     `rejected`: the part that this answers began elsewhere. A snapshot that is complete and durable is
     answered by an AppendResponse for its index.

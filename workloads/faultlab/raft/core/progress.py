@@ -1,4 +1,4 @@
-"""What a leader knows of one follower, and how far ahead of its acknowledgements it may send.
+"""Tracks one follower's replication progress on the leader, with flow control.
 
 probe: where the logs agree is unknown, so one append at a time, the next after an answer or a nudge.
 replicate: the logs agree, so appends are pipelined up to a bound, `next` running ahead of `match`.
@@ -46,9 +46,9 @@ class Progress:
         """The next entry to send."""
         self.probing = True
         self.paused = False
-        """Of a probe: sent, no answer yet."""
+        """Whether a probe is waiting for its response."""
         self.sending: SnapshotSender | None = None
-        """Of snapshot: how far the follower has it."""
+        """The snapshot transfer in progress, if any."""
         self.inquire = False
         """An append without entries is due, to learn what became of those in flight."""
         self.nudged = False
@@ -60,7 +60,7 @@ class Progress:
         self.language: int | None = None
         """The version of the log's commands that it knows, once it has said so."""
         self.caught_up = False
-        """Of a learner: its latest round took less than an election timeout (thesis, 4.2.1)."""
+        """Whether a learner's latest catch-up round took less than an election timeout (thesis, 4.2.1)."""
         self._round_began = now
         self._round_end = next_index - 1
         self._in_flight: deque[int] = deque()
@@ -124,7 +124,7 @@ class Progress:
         return True
 
     def send_snapshot(self, sender: SnapshotSender) -> None:
-        """What the follower needs next is compacted."""
+        """Switches to sending a snapshot, because the entries that the follower needs are compacted."""
         self.sending = sender
         self.probing = True
         self.paused = self.inquire = False
@@ -153,7 +153,7 @@ class Progress:
         return not self.probing and now - self.last_contact < config.election_ticks
 
     def snapshot(self, learner: bool = False) -> PeerProgress:
-        """For the status document."""
+        """Returns this progress as the status document shows it."""
         state: Literal["probe", "replicate", "snapshot"] = "replicate"
         in_flight = len(self._in_flight)
         if self.sending is not None:

@@ -24,9 +24,9 @@ class Promise:
         """A member starts now; `kept_ns` is the longest that it may have promised before."""
         self._clock_ns = clock_ns
         self.length_ns = config.election_ticks * config.tick_ns if config.lease else 0
-        """What it promises from now on; 0: nothing."""
+        """The duration of new promises; 0 if it makes none."""
         self.longest_ns = max(kept_ns, self.length_ns)
-        """For the hard state."""
+        """The longest promise that may still bind, kept in the hard state."""
         self.synced = kept_ns >= self.length_ns
         """Whether the hard state on disk covers `length_ns`."""
         self._until_ns = clock_ns() + self.longest_ns if self.longest_ns else 0

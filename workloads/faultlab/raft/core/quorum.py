@@ -1,4 +1,4 @@
-"""What a majority is, once for all: elections, commit, read rounds, leases and check-quorum ask here.
+"""Computes majorities for elections, commits, read rounds, leases and check-quorum.
 
 In joint consensus (thesis, 4.3) each half of the configuration must agree by a majority of its own.
 """
@@ -16,7 +16,7 @@ def majority(voters: int) -> int:
 
 
 class Quorum:
-    """Who must agree under one configuration. One without voters agrees to nothing."""
+    """The majority rule of one configuration. Without voters it is never met."""
 
     __slots__ = ("_half", "_halves", "_needed")
 

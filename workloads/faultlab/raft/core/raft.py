@@ -209,8 +209,8 @@ class Raft:
         self._log.compact(meta, keep_after)
 
     def tail_before(self, index: int, share: float) -> int:
-        """For `compact` with a snapshot up to `index`: what to forget up to, so that `share` stays of what it
-        covers and the one before does not."""
+        """Returns the `keep_after_index` for `compact` that keeps `share` of the log between the previous
+        snapshot and a new one at `index`."""
         return self._log.tail_before(index, share)
 
     def configuration_at(self, index: int) -> Configuration:
@@ -286,7 +286,7 @@ class Raft:
 
     @property
     def role(self) -> RaftRole:
-        """What this member is at the moment; a learner is a follower."""
+        """The current role; a learner is a follower."""
         return self._state.role
 
     @property
@@ -296,7 +296,7 @@ class Raft:
 
     @property
     def leader(self) -> NodeId | None:
-        """Whom this member follows, itself when it leads, None when unknown."""
+        """The current leader, which may be this member; None if unknown."""
         return self._state.leader
 
     @property
@@ -363,12 +363,12 @@ class Raft:
 
     @property
     def leader_language(self) -> int:
-        """What the leader that this member follows knows, as far as it has said so."""
+        """The log format version that the leader last announced."""
         return self._state.leader_language
 
     @property
     def progress(self) -> Mapping[NodeId, PeerProgress]:
-        """What this leader knows of each other member; empty unless it leads."""
+        """The replication progress of each other member; empty unless this member leads."""
         leadership = self._roles.leadership
         if leadership is None:
             return {}

@@ -28,7 +28,7 @@ class ReadRounds(Generic[_Read]):
 
     def __init__(self, limit: int) -> None:
         self.number = 0
-        """Of the latest round."""
+        """The number of the latest round."""
         self.index = 0
         """The commit index when it began."""
         self._limit = limit

@@ -1,4 +1,4 @@
-"""What a core hands to its host: the work of one turn, and the events that people watch."""
+"""The core's output to its host: the work of one turn, and events for observers."""
 
 from typing import Literal, TypeAlias
 
@@ -28,10 +28,10 @@ class CoreEvent(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     type: CoreEventType
     term: int
     role: RaftRole | None = None
-    """Of RoleChanged: the new role."""
+    """RoleChanged: the new role."""
     leader: NodeId | None = None
-    """Of LeaderKnown and LeaderElected: the leader; of LeaderLost: the one lost; of LeadershipTransfer: the
-    member that is to take over; of SnapshotRefused: who sent it."""
+    """LeaderKnown, LeaderElected: the leader. LeaderLost: the former leader. LeadershipTransfer: the
+    successor. SnapshotRefused: the sender."""
     index: int | None = None
     """ConfigurationChanged, SnapshotInstalled, SnapshotRefused: its index. InvariantViolated: the first
     concerned, if any."""
@@ -40,9 +40,9 @@ class CoreEvent(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     SnapshotRefused: why.
     LeadershipTransfer: `begun` or `given up`. ConfigurationChanged: the members."""
     ticks: int | None = None
-    """Of LeaderLost: how long nothing was heard; the host knows how long a tick is."""
+    """LeaderLost: the number of ticks without contact."""
     configuration: Configuration | None = None
-    """Of ConfigurationChanged: the one in force now, committed or not."""
+    """ConfigurationChanged: the configuration now in force, committed or not."""
 
 
 class SnapshotChunkRequest(msgspec.Struct, frozen=True, gc=False):
@@ -61,7 +61,7 @@ class SnapshotChunkRequest(msgspec.Struct, frozen=True, gc=False):
     length: int
 
     def message(self, data: bytes) -> InstallSnapshot:
-        """What to send, once `data` has been read."""
+        """Builds the message that carries `data`."""
         return InstallSnapshot(self.sender, self.to, self.term, self.meta, self.offset, data)
 
 

@@ -40,7 +40,7 @@ FollowerMessage: TypeAlias = AppendResponse | HeartbeatResponse | SnapshotRespon
 
 
 class Leadership:
-    """What a member has only while it leads one term; made anew for each."""
+    """The state of a leader, created anew for each term that it leads."""
 
     __slots__ = (
         "_beat_elapsed",
@@ -168,7 +168,8 @@ class Leadership:
 
     @property
     def following(self) -> frozenset[NodeId]:
-        """Who was heard within an election timeout and gets entries as they come."""
+        """The followers that responded within an election timeout and receive entries as they are
+        appended."""
         config = self._state.config
         return frozenset(node for node, peer in self.peers.items() if peer.is_recent(self._now, config))
 
@@ -343,7 +344,7 @@ class Leadership:
         reads.answer(self._state, self._reads.confirm(number), self._reads.index)
 
     def _latest_responders(self) -> Collection[Progress]:
-        """As many as a read round needs besides this leader: those who answered last.
+        """Returns the followers that responded last, as many as a read round needs besides the leader.
 
         Should one be silent, the next regular heartbeat, which goes to all, confirms the round, and who
         answers that is asked from then on. In joint consensus everybody is asked.

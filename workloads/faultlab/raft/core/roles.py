@@ -36,7 +36,7 @@ class Roles:
         self.asking = FollowerReads(state, rng)
         """The reads of a member that does not lead."""
         self.leadership: Leadership | None = None
-        """What it has while it leads."""
+        """The leader state; None unless this member leads."""
 
     def must_lead(self) -> Leadership:
         """The leadership; raises NotLeader when there is none."""
@@ -56,7 +56,8 @@ class Roles:
             self._time_out()
 
     def leader_gone(self) -> None:
-        """As `Raft.leader_gone`."""
+        """Campaigns early because the leader's process ended. Applies only with pre-vote and without
+        leases."""
         state = self._state
         config = state.config
         if self.leadership is None and state.leader is not None and config.pre_vote and not config.lease:

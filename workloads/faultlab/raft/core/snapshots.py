@@ -129,7 +129,7 @@ class SnapshotReceiver:
         self._term = 0
         self._next = 0
         self._checksum = 0
-        """Of what has come, all before `_next`."""
+        """The checksum of the bytes received so far, up to `_next`."""
         self._damaged = 0
         """How often this snapshot of this leader was not what it had announced."""
         self._leave = 0

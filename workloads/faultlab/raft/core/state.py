@@ -1,4 +1,4 @@
-"""What all roles of a member share: term, vote, role, leader, log, voters, and the next Ready's outbox."""
+"""The state shared by all roles: term, vote, role, leader, log, voters and the next Ready's outbox."""
 
 from collections.abc import Callable
 
@@ -57,7 +57,7 @@ class State:
         """The latest in the log, committed or not (thesis, 4.1)."""
         self.quorum = Quorum(self.configuration, config.break_rule)
         self.messages: list[Message] = []
-        """Of the next Ready, as are the next seven."""
+        """This field and the next seven collect the contents of the next Ready."""
         self.after_persist: list[Message] = []
         self.chunks: list[SnapshotChunkRequest] = []
         self.received: list[ReceivedChunk] = []

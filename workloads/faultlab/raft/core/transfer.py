@@ -25,7 +25,7 @@ class Transfer:
     def __init__(self, state: State) -> None:
         self._state = state
         self.to: NodeId | None = None
-        """Who is to take over."""
+        """The intended successor."""
         self._asked = False
         self._deadline = 0
         self._rest_until = state.config.election_ticks

@@ -22,7 +22,7 @@ _COMMON: dict[bytes, msgspec.msgpack.Decoder[Any]] = {
     bytes((0x93, Op.SET)): msgspec.msgpack.Decoder(tuple[int, _Key, _Value]),
     bytes((0x92, Op.GET)): msgspec.msgpack.Decoder(tuple[int, _Key]),
 }
-"""By how their encodings begin: the usual commands, whose arguments msgspec checks in a sixth of the time."""
+"""Frequent commands by encoding prefix. msgspec checks their arguments six times faster."""
 
 _FIXED_ARRAY_END, _ARRAY_16 = 0xA0, 0xDC
 
@@ -94,7 +94,7 @@ def _by_user(args: list[Any]) -> bool:
 
 
 def _exec(args: list[Any]) -> bool:
-    """What is watched, as key, index and so on, and commands of any kind on keys."""
+    """Validates a transaction: its watched (key, index) pairs and its commands."""
     if len(args) != 3 or args[2] != UNSTAMPED or type(args[0]) is not list or type(args[1]) is not list:
         return False
     watched, commands, _ = args
@@ -116,7 +116,7 @@ _OWN: dict[int, tuple[int, Callable[[list[Any]], bool]]] = {
     Op.WATCH: (2, are_keys),
     Op.EXEC: (2, _exec),
 }
-"""What the store does beside the commands on keys: since which version of the language, and its arguments."""
+"""The store's operations that are not key commands, with their log format version and arguments."""
 
 _SHAPES = {
     **{op: row.fits for op, row in table.INSTRUCTIONS.items()},

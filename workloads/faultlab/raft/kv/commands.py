@@ -90,7 +90,7 @@ def _sign(command: bytes, user: str) -> bytes:
 
 
 def unwrap(spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[bytes]] | str:
-    """What a request is about in the end: the command inside REQ with its arguments, any other itself.
+    """Returns the command inside REQ with its arguments, or any other command unchanged.
 
     An error line where REQ holds no write with the right number of arguments.
     """
@@ -218,11 +218,11 @@ _PREPARE: dict[str, Callable[[list[bytes]], Prepared]] = {
 }
 
 COMMANDS = MappingProxyType({command.spec.name: command.spec for command in _ALL})
-"""By upper-case name."""
+"""The commands by upper-case name."""
 
 _IN_REQ = {
     command.spec.name.encode(): command.spec
     for command in table.COMMANDS.values()
     if command.spec.kind is Kind.WRITE
 }
-"""What REQ takes."""
+"""The commands allowed inside REQ."""

@@ -32,7 +32,7 @@ class DigestState(msgspec.Struct, frozen=True, array_like=True):
 
 
 FRESH = DigestState(bytes(_DIGEST_BYTES), [], [])
-"""Of a log without entries."""
+"""The digest state of an empty log."""
 
 
 class LogDigest:
@@ -62,7 +62,7 @@ class LogDigest:
             self._terms = []
 
     def state(self) -> DigestState:
-        """What to go on from; later entries do not change it."""
+        """Returns a state to resume from, unaffected by later entries."""
         return DigestState(self._folded, self._terms.copy(), self._pending.copy())
 
     def hex(self) -> str:

@@ -29,7 +29,7 @@ from faultlab.runtime.resp.encoder import Result, error_line
 
 MAX_SESSIONS = 10_000
 KEPT_REPLIES = 256
-"""Of one session: so many requests a client may have under way and still send all of them again."""
+"""Replies kept per session. A client can safely retry this many concurrent requests."""
 MAX_SESSION_BYTES = 4 * 1024 * 1024
 MAX_KEPT_BYTES = 64 * 1024 * 1024
 DEFAULT_TTL_MS = 10 * 60 * 1000
@@ -54,7 +54,7 @@ Fingerprint = bytes
 
 
 class New:
-    """What `Sessions.recall` gives for a request that is to be applied."""
+    """The result of `Sessions.recall` for a request that has yet to be applied."""
 
 
 NEW = New()
@@ -66,17 +66,17 @@ class Session(msgspec.Struct):
     id: int
     """The index of the entry that opened it."""
     user: str
-    """Who had logged in then; "" where nobody needed to."""
+    """The user who opened the session; "" without authentication."""
     ttl_ms: int
     used_ms: int
     """Log time of its latest use."""
     floor: int
     replies: dict[int, Result]
     commands: dict[int, Fingerprint]
-    """What each of `replies` answers."""
+    """The fingerprint of the command behind each of `replies`."""
     kept_bytes: int
     generation: int = 0
-    """Of the freeze after which this object was made; an older one belongs to a frozen copy too."""
+    """The generation in which this object was created. Older objects are shared with a frozen copy."""
 
 
 class Sessions:
@@ -130,8 +130,8 @@ class Sessions:
         return True
 
     def recall(self, session_id: int, user: str, number: int, fingerprint: Fingerprint) -> "Result | New":
-        """What the request was answered before, why it cannot be taken, or NEW. Uses the user's session, and
-        leaves one of somebody else as it is."""
+        """Returns the request's earlier reply, an error, or NEW. Marks the session as used only if it belongs
+        to this user."""
         session = self._by_id.get(session_id)
         if session is None or session.user != user:
             return EXPIRED
@@ -208,12 +208,12 @@ class Sessions:
 
 
 def fingerprint_of(command: bytes) -> Fingerprint:
-    """Of the command in a request, as it is encoded."""
+    """Returns the fingerprint of an encoded command."""
     return hashlib.blake2b(command).digest()[:8]
 
 
 def kept_bytes(replies: Iterable[Result]) -> int:
-    """What kept replies count for against the bounds."""
+    """Returns the size that kept replies count against the limits."""
     return sum(map(_cost, replies))
 
 
@@ -234,7 +234,7 @@ def _cost(reply: Result) -> int:
 
 
 def size_of_result(result: Result) -> int:
-    """Of its texts, and something for each element of an array."""
+    """Returns the size of a result: its strings plus an overhead per array element."""
     if isinstance(result, bytes | str):
         return len(result)
     if isinstance(result, list):

@@ -60,18 +60,18 @@ class FrozenStore(msgspec.Struct, frozen=True):
     applied_index: int
     applied_term: int
     digest: DigestState
-    """Of the log up to `applied_index`."""
+    """The digest of the log up to `applied_index`."""
     log_time_ms: int
     data: Data
     sessions: Sequence[Session]
     language: int = 1
-    """As `KeyValueStore.language`."""
+    """The log format version that this state needs."""
     expires: Mapping[bytes, int] = {}
-    """As `Keyspace.expires`."""
+    """Each key's deadline in log time."""
     watched: Mapping[bytes, tuple[int, int]] = {}
-    """As `WatchedKeys.freeze` gives it."""
+    """The watched keys, from `WatchedKeys.freeze`."""
     record: bytes = b""
-    """What belongs to the state beside all this, of a store that has such a thing."""
+    """Additional state of a specialised store, if any."""
 
     def chunks(self) -> Iterator[bytes]:
         """Its bytes, in pieces of about SLICE_BYTES; each is made when it is asked for."""

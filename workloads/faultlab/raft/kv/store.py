@@ -43,7 +43,7 @@ _Function = Callable[[Keyspace, list[Any]], Result]
 _FIRST: dict[int, _Function] = {
     op: row.run for op, row in INSTRUCTIONS.items() if row.since == 1 and row.kind is Kind.WRITE
 }
-"""What every version knows, and nearly all entries are."""
+"""The operations that every version supports. Nearly all entries use them."""
 _READ: dict[int, _Function] = {op: row.run for op, row in INSTRUCTIONS.items() if row.kind is Kind.READ}
 
 
@@ -51,7 +51,7 @@ class KeyValueStore:
     """The map, and how far into the log it has come."""
 
     _quick: ClassVar[Mapping[int, _Function]] = _FIRST
-    """What is applied without looking at anything else."""
+    """The operations applied on the fast path, without further checks."""
 
     def __init__(
         self, break_rule: Rule | None = None, *, own_clock_ms: Callable[[], int] | None = None
@@ -124,7 +124,7 @@ class KeyValueStore:
         return _READ[args[0]](self._data, args)
 
     def value(self, key: bytes) -> bytes | None:
-        """What a string holds here, whoever has written since; None for anything else."""
+        """Returns the local, possibly stale, value of a string key; None for any other key."""
         value = self._data.get(key)
         return value if isinstance(value, bytes) else None
 
@@ -183,7 +183,7 @@ class KeyValueStore:
         return function(self._data, args) if function is not None else self._perform_other(args)
 
     def _perform_other(self, args: list[Any]) -> Result:
-        """What is not about keys, or is new; raises NewerVersion for what this program does not know."""
+        """Applies an operation off the fast path; raises NewerVersion for an unknown one."""
         op = args[0]
         method = self._methods.get(op)
         if method is not None:

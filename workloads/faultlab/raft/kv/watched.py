@@ -18,8 +18,8 @@ MAX_WATCHED_BYTES = 16 * 1024 * 1024
 
 
 class WatchedKeys:
-    """By key: how many watch it, and the index of the entry that changed it last while it was watched; at
-    first that of the watch itself. Who was watched anew last stands last."""
+    """Tracks each watched key's number of watchers and the index of its last change, initially that of the
+    watch. The most recently watched key comes last."""
 
     def __init__(self, keys: Mapping[bytes, tuple[int, int]] | None = None) -> None:
         self._keys: dict[bytes, tuple[int, int]] = dict(keys or {})
@@ -69,7 +69,7 @@ class WatchedKeys:
 
 
 def read_watches(fields: Sequence[object]) -> dict[bytes, tuple[int, int]]:
-    """From a snapshot's frame: key, watchers, index, and so on; raises BadState."""
+    """Parses a snapshot's flat list of (key, watchers, index); raises BadState."""
     keys, watchers, indexes = fields[::3], fields[1::3], fields[2::3]
     if len(keys) != len(indexes):
         raise BadState("the snapshot has watched keys without their numbers; it is damaged")

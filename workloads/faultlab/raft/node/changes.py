@@ -1,4 +1,4 @@
-"""What the leader has been asked to change, carried on with as time passes: membership and leadership."""
+"""Drives requested membership changes and leadership transfers to completion."""
 
 from collections.abc import Callable, Collection
 

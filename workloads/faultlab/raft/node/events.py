@@ -1,4 +1,4 @@
-"""What the lab sees of a member: its events, among them checkpoints by which members can be compared."""
+"""Reports a member's events to the lab, including the checkpoints used to compare members."""
 
 from typing import Any, Final
 
@@ -32,7 +32,7 @@ _WORDS: Final[dict[str, tuple[Weight, str]]] = {
     "LeadershipTransfer": ("news", "hands over to {leader}"),
     "InvariantViolated": ("alarm", "found its own promise broken"),
 }
-"""Who wants to know of each event, and what the member says of itself."""
+"""The weight and message template of each event type."""
 _WORDS_OF_A_LEADER: Final[dict[str, tuple[Weight, str]]] = {
     "LeaderLost": ("news", "stopped leading"),
     "RoleChanged": ("news", "had to stop leading: it learnt of the later term {term}"),
@@ -118,7 +118,7 @@ class EventReporter:
 
 
 def describe(event: CoreEvent) -> str:
-    """For the log."""
+    """Formats an event as a log line."""
     fields = msgspec.structs.asdict(event)
     kind = fields.pop("type")
     del fields["configuration"]

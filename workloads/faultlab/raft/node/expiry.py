@@ -24,10 +24,10 @@ class Deadlines:
         self._store = store
         self._wall_ms = wall_ms
         self._term = self._index = self._stamp_ms = 0
-        """Of the latest TICK that was proposed here."""
+        """The term of the latest TICK proposed here."""
 
     def tick(self, now_ms: int) -> bytes | None:
-        """What to propose ahead of requests that come at `now_ms`; None where no key is due."""
+        """Returns the TICK to propose before requests that arrive at `now_ms`; None if no key is due."""
         store = self._store
         if not store.expiring or not store.is_due(now_ms) or (self.awaited and self._stamp_ms == now_ms):
             return None

@@ -40,14 +40,14 @@ _decode_requests = msgspec.msgpack.Decoder(tuple[int, list[bytes]]).decode
 
 
 class _Answer(msgspec.Struct, array_like=True, gc=False):
-    """Of a frame of answers, which has them as arrays."""
+    """One reply to a forwarded request, encoded as an array."""
 
     request_id: int
     result: Any
     term: int | None
     """None where nobody proposed or served it as leader."""
     member: str | None = None
-    """Who did, by name; left out where it is the frame's sender, as almost always."""
+    """The member that replied; omitted in the usual case that it also sent the frame."""
 
 
 _decode_answers = msgspec.msgpack.Decoder(list[_Answer]).decode

@@ -1,4 +1,4 @@
-"""What a `RaftNode` needs of the world around it, so that a simulator can be that world."""
+"""The interfaces through which a `RaftNode` does I/O, so that the simulator can replace them."""
 
 from typing import NamedTuple
 

@@ -190,7 +190,7 @@ def _with(
 
 
 def address_of(peer: PeerAddress) -> Address:
-    """As a configuration keeps it."""
+    """Converts a peer's address to the form stored in a configuration."""
     return Address(peer.host, peer.client_port, peer.peer_port, peer.admin_port)
 
 
@@ -215,8 +215,8 @@ def check_addresses(members: Iterable[PeerAddress]) -> None:
 def choose_successor(
     candidates: Iterable[NodeId], progress: Mapping[NodeId, PeerProgress], priorities: Mapping[str, int]
 ) -> NodeId | None:
-    """Who shall lead next: of those that follow closely the one of highest priority, then the one that
-    lacks least; None if there is nobody."""
+    """Chooses the next leader among up-to-date followers: highest priority first, then smallest lag. Returns
+    None if there is none."""
     known = [(i, progress[i]) for i in candidates if i in progress and not progress[i].learner]
     if not known:
         return None

@@ -49,7 +49,7 @@ RAFT_CHANNEL = 16
 MAX_PENDING_BYTES = 64 * 1024 * 1024
 """Gathered for the disk while it is busy; beyond it writes are refused with -BUSY."""
 MAX_WAITING_MESSAGES = 16_384
-"""Of those that go once the disk has synced; beyond it further ones are dropped."""
+"""Limit on messages that wait for a disk sync. Further ones are dropped."""
 _MAX_READYS_PER_TURN = 32
 _TICKS_PER_EXPIRY = 10
 _MUCH_UNDER_WAY = 8
@@ -303,7 +303,7 @@ class RaftNode:
             self._follow_configuration()
 
     def _follow_configuration(self) -> None:
-        """Who is dialled: the others of the configuration in force."""
+        """Updates the peer links to match the configuration in force."""
         configuration = self.core.configuration
         if configuration.members:
             self._peers.update_peers(

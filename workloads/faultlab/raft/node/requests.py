@@ -1,4 +1,4 @@
-"""What becomes of the requests of one turn: proposed, read, passed on, kept for a moment, or refused.
+"""Routes the requests of one turn: proposes, reads, forwards, briefly holds or refuses them.
 
 Refusals are definite: nothing happened. Kept are requests that would only be refused for a moment: while the
 leader hands over (thesis, 3.10), and for two heartbeats when nobody leads, so that a leadership transfer is a
@@ -82,7 +82,7 @@ class Requests:
         self.kept = False
         """Whether requests wait for the leadership to be settled."""
         self._kept_since_s = 0.0
-        """Of the one that has waited longest."""
+        """The time since which the oldest held request has waited."""
         self._leaderless_since: float | None = None
 
     def take(self, kind: Kind, command: bytes, slot: Slot) -> bool:

@@ -25,8 +25,7 @@ from faultlab.raft.storage.errors import DamagedLog
 from faultlab.raft.storage.snapshots import SnapshotWriter
 
 _KEPT_FRACTION = 0.25
-"""Of the log between two snapshots: as much stays in front of the later one, for followers that are only a
-little behind."""
+"""The share of the log between two snapshots that is kept for followers that lag slightly."""
 
 _PATIENCE = 2
 """While a follower is being brought back by a snapshot, the next one is taken at so many times
@@ -38,7 +37,7 @@ _LOG_TO_SNAPSHOT = 4
 _MIN_LOG_BYTES = 4 * 1024 * 1024
 
 _BLOCKS_PER_JOB = 4
-"""Of a file that is verified: 4 MiB, a few milliseconds."""
+"""Blocks verified per disk job: 4 MiB, a few milliseconds."""
 
 _VERIFIED_FOR_S = 10.0
 """A follower that hears nothing is sent first parts again and again: the file is not read for each."""
@@ -80,7 +79,7 @@ class Snapshotting:
         """Beyond it writes are refused, see `log_is_full`."""
         self._taking: _Taking | None = None
         self._verifying: dict[int, dict[NodeId, SnapshotChunkRequest]] = {}
-        """By the snapshot's index: the first parts that wait for it, one a follower."""
+        """The first chunks that wait for verification, by snapshot index, one per follower."""
         self._verified: tuple[int, float] | None = None
         """Which snapshot was found whole last, and when."""
         self._loading: SnapshotMeta | None = None

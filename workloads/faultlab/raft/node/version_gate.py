@@ -25,7 +25,7 @@ log = logging.getLogger("faultlab.raft")
 
 
 class VersionGate:
-    """Of one member."""
+    """Refuses new commands until all members support their log format version."""
 
     def __init__(self, core: Raft, store: KeyValueStore, expected: Callable[[NodeId], int]) -> None:
         """`expected(peer)`: the version of a peer that is silent; 0 if unknown."""

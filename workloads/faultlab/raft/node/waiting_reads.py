@@ -10,7 +10,7 @@ from faultlab.runtime.resp.encoder import error_line
 from faultlab.runtime.resp.handler import Slot
 
 MAX_WAITING_READS = 65_536
-"""Of one member; the host refuses more with -BUSY."""
+"""Limit on waiting reads per member. The host refuses more with -BUSY."""
 
 LOST = error_line("NOTLEADER this member lost its leadership before the read; nothing happened")
 NOT_CONFIRMED = error_line("NOTLEADER this member could not confirm in time that it leads; nothing happened")
@@ -25,7 +25,7 @@ class ReadBatch(msgspec.Struct):
     term: int
     deadline_s: float
     at_least: int = 0
-    """What must be applied whatever the round says."""
+    """The index that must be applied first, whatever the read round returns."""
     index: int | None = None
     """Once the round is over: what must be applied before they are answered."""
 

@@ -1,1 +1,1 @@
-"""What one member keeps on disk: a data directory that one process holds, a log and snapshots in it."""
+"""A member's durable storage: a locked data directory with a log and snapshots."""

@@ -26,7 +26,7 @@ OLD_LOG = Path("wal") / "00000001.log"
 
 
 def segment_name(number: int) -> str:
-    """Of the segment with that number."""
+    """Returns the file name of a segment."""
     return f"{number:010d}{SEGMENT_SUFFIX}"
 
 
@@ -37,7 +37,7 @@ def segment_number(name: str) -> int | None:
 
 
 def snapshot_name(index: int, term: int) -> str:
-    """Of the snapshot after the entry at `index`."""
+    """Returns the file name of the snapshot up to `index`."""
     return f"{index:012d}-{term:06d}{SNAPSHOT_SUFFIX}"
 
 

@@ -1,4 +1,4 @@
-"""What the storage refuses, in the tree of `RaftError`."""
+"""Storage exceptions, all derived from `RaftError`."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""What is gathered for a log while the disk is busy: entries, a hard state, peers, a new beginning."""
+"""Batches entries, hard state, peers and log resets while the disk is busy."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
@@ -16,7 +16,7 @@ class Gathering(ABC):
         self.peers = peers
         """The uuids of others' data."""
         self.appended_bytes = 0
-        """What has been handed to the disk since the start."""
+        """Bytes submitted to the disk since the start."""
         self._gathered = False
         self._new_reset: Reset | None = None
         self._new_entries: list[Entry] = []
@@ -28,11 +28,11 @@ class Gathering(ABC):
     @property
     @abstractmethod
     def log_bytes(self) -> int:
-        """What the log takes."""
+        """The size of the log in bytes."""
 
     @property
     def pending_bytes(self) -> int:
-        """Of data in entries that were gathered and not handed to the disk."""
+        """Payload bytes that are batched but not yet submitted to the disk."""
         entries = self._new_entries
         for at in range(self._counted, len(entries)):
             self._counted_bytes += len(entries[at].data)

@@ -66,7 +66,7 @@ class Reset(msgspec.Struct, frozen=True, array_like=True):
 
 
 class GroupBody(msgspec.Struct, array_like=True, frozen=True):
-    """What a group holds, in the order in which it counts."""
+    """The contents of a group, in the order in which they are replayed."""
 
     reset: Reset | None = None
     entries: list[Entry] = []
@@ -78,7 +78,7 @@ class GroupBody(msgspec.Struct, array_like=True, frozen=True):
 
 
 class GroupHeader(NamedTuple):
-    """As in the module's docstring; `crc` is the header's."""
+    """The header laid out in the module docstring; `crc` is the header's own checksum."""
 
     number: int
     offset: int
@@ -119,7 +119,7 @@ def padded(size: int) -> int:
 
 
 def salt_of(uuid: str) -> int:
-    """What the header CRCs of a log begin with."""
+    """Returns the initial value of a log's header CRCs."""
     return crc32c(uuid.encode())
 
 

@@ -30,7 +30,7 @@ PAUSE_S = 0.15
 
 
 class Range(msgspec.Struct, rename="camel"):
-    """From `first` to `last`, both included."""
+    """An inclusive range from `first` to `last`."""
 
     first: int
     last: int
@@ -53,7 +53,7 @@ class SegmentReport(msgspec.Struct, rename="camel"):
 
 
 class GroupReport(msgspec.Struct, rename="camel"):
-    """What one write and one sync made durable."""
+    """Describes one group: the data of a single write and sync."""
 
     number: int
     segment: int
@@ -83,7 +83,7 @@ class WalReport(msgspec.Struct, rename="camel"):
     directory: str
     state: State
     what: str
-    """What is wrong; empty if nothing is."""
+    """A description of the problem; empty if there is none."""
     file: str | None
     offset: int | None
     """Where it is wrong."""
@@ -141,7 +141,7 @@ def member_directories(files: FileSystem, directory: Path) -> list[Path]:
 
 
 def inspect_directory(files: FileSystem, member_dir: Path, last_groups: int = 0) -> WalReport:
-    """What is in one id's directory. A member that runs is looked at up to MAX_ATTEMPTS times."""
+    """Inspects one id's directory, up to MAX_ATTEMPTS times because a running member may change it."""
     report = _inspect_once(files, member_dir, last_groups)
     for _ in range(MAX_ATTEMPTS - 1):
         if report.state == "ok":

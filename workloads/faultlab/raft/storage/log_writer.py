@@ -27,10 +27,10 @@ from .recovery import Segment
 
 
 class StorageSettings(msgspec.Struct, frozen=True):
-    """What a deployment may want otherwise."""
+    """The tunable parameters of the log."""
 
     segment_bytes: int = 64 * 1024 * 1024
-    """Of one file of the log. A group that does not fit into one gets a larger one."""
+    """The size of a segment file. A group that does not fit gets a larger segment."""
     fill_bytes: int = 256 * 1024
     """How much is overwritten with zeros ahead of the groups at a time; 0: nothing."""
 
@@ -78,7 +78,7 @@ class LogWriter(Gathering):
 
     @property
     def log_bytes(self) -> int:
-        """What the segments hold, without the rest of the last one."""
+        """The size of the log, excluding the unused part of the last segment."""
         return sum(segment.size for segment in self._segments[:-1]) + self._place.offset
 
     def take(self) -> Callable[[], None] | None:

@@ -90,7 +90,7 @@ def open_log(
     settings: StorageSettings,
     make_uuid: Callable[[], str],
 ) -> Opened:
-    """As `store.open_storage`, once the directory is taken."""
+    """Opens and recovers the log for `store.open_storage`, once the directory is locked."""
     try:
         remove_unfinished(files, member_dir)
         if not segments_in(files, member_dir):

@@ -160,7 +160,7 @@ class LogReader:
 
 
 class Replay:
-    """What the groups of a log add up to."""
+    """Accumulates the state that results from a log's groups."""
 
     def __init__(self) -> None:
         self.entries: list[Entry] = []

@@ -77,7 +77,7 @@ class SnapshotWriter:
         return meta
 
     def finish_received(self, meta: SnapshotMeta) -> None:
-        """As `finish`, if what was written is what `meta` says; else OSError, and no file gets a name.
+        """Finishes the file if it matches `meta`; otherwise raises OSError without renaming it.
 
         The core has compared what came with `meta`, so only this member's own writing can be wrong.
         """
@@ -159,8 +159,8 @@ def _identity(meta: SnapshotMeta) -> tuple[int, int, int, int]:
 
 
 def read_meta(files: FileSystem, path: Path, cluster: str | None = None) -> SnapshotMeta:
-    """What a snapshot file says it is; the payload is not looked at. DamagedLog, or ForeignLog where it is
-    not of `cluster`."""
+    """Reads a snapshot's metadata without checking its payload. Raises DamagedLog, or ForeignLog if it does
+    not belong to `cluster`."""
     file = files.open(path)
     try:
         size = file.size()

@@ -33,7 +33,7 @@ KEPT_SNAPSHOTS = 2
 
 
 class Recovered(msgspec.Struct, frozen=True):
-    """What a member had persisted when it last stopped, however it stopped."""
+    """The state that a member had persisted when it last stopped or crashed."""
 
     hard_state: HardState
     snapshot: SnapshotMeta
@@ -41,9 +41,9 @@ class Recovered(msgspec.Struct, frozen=True):
     entries: list[Entry]
     """The log behind the snapshot."""
     truncated_bytes: int
-    """What a crash had left of an unfinished write, cut off now."""
+    """The size of the torn write that recovery truncated."""
     uuid: str
-    """Of this id's data, made with its directory."""
+    """Identifies this id's data; generated with its directory."""
     known_peers: dict[NodeId, str]
     """The uuids of others' data, as `add_peer` was told."""
 
@@ -84,7 +84,7 @@ class Storage:
 
     @property
     def log_bytes(self) -> int:
-        """What the log takes, without the rest of the last segment."""
+        """The size of the log, excluding the unused part of the last segment."""
         return self._writer.log_bytes
 
     @property
@@ -94,7 +94,7 @@ class Storage:
 
     @property
     def pending_bytes(self) -> int:
-        """Of data in entries that were gathered and not handed to the disk."""
+        """Payload bytes that are batched but not yet submitted to the disk."""
         return self._writer.pending_bytes
 
     def add_entries(self, entries: list[Entry]) -> None:

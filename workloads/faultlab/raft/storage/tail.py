@@ -1,4 +1,4 @@
-"""What the end of a log says: torn by a crash, so cut off; or damaged, so refused. etcd's rule.
+"""Classifies the end of a log by etcd's rule: a torn tail is truncated, a damaged one refused.
 
 A group is written only after the one before was synced. So, where a group is not as it was written:
 
@@ -38,12 +38,12 @@ _ZEROS = bytes(1024 * 1024)
 
 
 class Tail(msgspec.Struct, frozen=True):
-    """What begins at `offset`, where no whole group does."""
+    """Describes the bytes from `offset` on, which are not a complete group."""
 
     verdict: Verdict
     offset: int
     what: str
-    """For people; empty if clean."""
+    """A readable explanation; empty if the tail is clean."""
     end: int
     """Behind the last byte that is not zero; `offset` if all is zeros."""
 
@@ -55,7 +55,7 @@ def group_at(data: bytes, place: Place) -> GroupHeader | None:
 
 
 def judge_tail(data: bytes, place: Place) -> Tail:
-    """What to make of the rest of the last segment, at whose `place` there is no whole group."""
+    """Classifies the rest of the last segment from `place`, where there is no complete group."""
     offset = place.offset
     end = _content_end(data, offset)
     if end == offset:
@@ -97,7 +97,7 @@ def _header_at(data: bytes, place: Place) -> GroupHeader | None:
 
 
 def _proof_of_damage(data: bytes, place: Place) -> str | None:
-    """What the headers behind `place` prove of the group there; None if nothing.
+    """Returns evidence from later headers that the group at `place` is damaged, or None.
 
     A header is enough: it lies in one sector, and was written after the sync of all groups before its own.
     """

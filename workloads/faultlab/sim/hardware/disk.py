@@ -42,7 +42,7 @@ class SimDiskQueue:
         """Called once in the middle of the next job."""
 
     def run(self, job: Job, done: Job) -> None:
-        """As DiskQueue.run."""
+        """Queues a disk job and calls back when it completes."""
         self._jobs.append((job, done))
         if len(self._jobs) == 1:
             self._start()

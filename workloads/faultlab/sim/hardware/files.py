@@ -129,7 +129,7 @@ class SimFile:
         self.sync()
 
     def read_at(self, offset: int, count: int) -> bytes:
-        """What is there, less than `count` at the end."""
+        """Reads `count` bytes, or fewer at the end of the file."""
         return bytes(self.inode.data[offset : offset + count])
 
     def sync(self) -> None:
@@ -148,7 +148,7 @@ class SimFile:
             self.inode.resize(size)
 
     def size(self) -> int:
-        """In bytes."""
+        """Returns the file size in bytes."""
         return len(self.inode.data)
 
     def close(self) -> None:

@@ -42,7 +42,7 @@ class Node(Protocol):
         ...
 
     def stop(self) -> None:
-        """Whoever waits is told that the outcome is unknown."""
+        """Answers all pending requests with an unknown outcome."""
         ...
 
 
@@ -50,7 +50,7 @@ NodeT = TypeVar("NodeT", bound=Node)
 
 
 class EventSource(Protocol):
-    """What a member tells the lab."""
+    """Holds the events that a member reports to the lab."""
 
     events: EventRing[MemberEvent]
 
@@ -72,7 +72,7 @@ class Connector(Protocol):
 
 
 class World(Protocol):
-    """What a machine needs of the simulation."""
+    """The part of the simulation that a machine uses."""
 
     loop: Loop
 
@@ -99,9 +99,9 @@ class Machine(Generic[NodeT]):
         self.clock = clock
         self.files = SimFiles(rng)
         self.latency_ns = latency_ns
-        """Of a disk job, in the mean."""
+        """The mean duration of a disk job."""
         self.slowed = 1.0
-        """By how much the disk is slower at the moment."""
+        """The current slowdown factor of the disk."""
         self.process: Process[NodeT] | None = None
         self.lives = 0
         self.paused = False
@@ -180,18 +180,18 @@ class Process(Generic[NodeT]):
         self._turn_planned = False
 
     def time(self) -> float:
-        """As Scheduler.time."""
+        """Returns the machine's monotonic time in seconds."""
         return self.machine.clock.monotonic_ns() / 1e9
 
     def call_soon(self, callback: Callable[..., object], *args: object) -> None:
-        """As Scheduler.call_soon: at the end of what is going on, or of the turn if turns take time."""
+        """Schedules a callback after the current action, or after the turn if turns take time."""
         self._soon.append((callback, args))
         if self._turn_ns and not self._turn_planned:
             self._turn_planned = True
             self.machine.world.loop.after(self._turn_ns, self.enter, self._take_turn)
 
     def call_later(self, delay: float, callback: Callable[..., object], *args: object) -> None:
-        """As Timer.call_later, by the machine's clock."""
+        """Schedules a callback after `delay` seconds of the machine's clock."""
         delay_ns = self.machine.clock.world_ns(delay * 1e9)
         self.machine.world.loop.after(max(1, delay_ns), self.enter, callback, *args)
 

@@ -28,7 +28,7 @@ class NetworkOptions(msgspec.Struct, frozen=True, kw_only=True):
     """The share of frames that take up to eleven times as long and are overtaken."""
 
     def describe(self) -> str:
-        """In a few words."""
+        """Returns a short description."""
         return (
             f"delay {self.delay_ns / 1e6:.2f} ms, loss {self.loss:.1%},"
             f" repeated {self.duplicate:.1%}, overtaken {self.reorder:.1%}"
@@ -50,7 +50,7 @@ class Channel:
         self.loss = 0.0
         """The share lost here; 0: as everywhere."""
         self.slowed = 1.0
-        """By how much the delay is multiplied at the moment."""
+        """The current multiplier of the delay."""
 
 
 class Network:

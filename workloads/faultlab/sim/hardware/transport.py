@@ -15,7 +15,7 @@ from faultlab.sim.trace import Recorder
 
 
 class Connected(Protocol):
-    """What the connections need of the simulation."""
+    """The part of the simulation that the transport uses."""
 
     loop: Loop
     network: Network
@@ -35,7 +35,7 @@ class Connected(Protocol):
 
 
 class SimLink:
-    """From one process to one member; `runtime/host.py`'s Link."""
+    """A simulated `Link` (runtime/host.py) from one process to one member."""
 
     __slots__ = ("_transport", "channel", "machine", "process", "target")
 
@@ -54,13 +54,13 @@ class SimLink:
         return True
 
     def send_urgent(self, channel: int, payload: bytes) -> None:
-        """As Link.send_urgent."""
+        """Sends a frame over the simulated network."""
         self._transport.send(self, channel, payload)
 
     send_bulk = send_urgent
 
     def send_request(self, channel: int, payload: bytes) -> bool:
-        """As Link.send_request: it may be lost on the way, but it was sent."""
+        """Sends a request and returns whether it left. It may still be lost on the way."""
         self._transport.send(self, channel, payload)
         self._transport.world.request_sent(channel)
         return not self.process.ended
@@ -82,7 +82,7 @@ class SimPeers:
             self.ensure_link(member)
 
     def ensure_link(self, member: str) -> None:
-        """Whoever is heard can be answered."""
+        """Adds a link to `member` unless there is one."""
         if member not in self.links:
             self.links[member] = SimLink(self._transport, self._process, member)
 
@@ -125,7 +125,7 @@ class Transport:
             self._loop.at(when, self._arrive, link, life, number, channel, payload)
 
     def lose_all(self) -> None:
-        """What is under way never arrives."""
+        """Drops all frames in flight."""
         self._lost = self._frames
 
     def _drop(self, link: SimLink, number: int, channel: int) -> None:
@@ -150,7 +150,8 @@ class Transport:
         receiver.enter(receiver.node.received, sender.id, channel, payload)
 
     def _still_connected(self, sender: Process[Any], receiver: Process[Any]) -> bool:
-        """Who is connected can be answered, also once it is in no configuration that the receiver knows."""
+        """Checks for an earlier handshake. Such a sender can be answered even if it is in no
+        configuration."""
         if sender not in receiver.met:
             return False
         receiver.peers.ensure_link(sender.id)

@@ -25,7 +25,7 @@ class Answer:
         self.remembered = crowd.world.observer.asked()
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As Slot.resolve: the answer sets out to the client."""
+        """Sends the reply to the client over the simulated network."""
         del member, term
         delay_ns = self._crowd.world.network.delay_ns(self.member, "clients")
         self._crowd.world.loop.after(delay_ns, self._crowd.answered, self, result)

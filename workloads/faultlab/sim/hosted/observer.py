@@ -1,4 +1,4 @@
-"""What a system's promises are held to: all that its members say, keep and answer, as it happens."""
+"""Lets a system check its invariants against its members' messages, durable state and replies."""
 
 from collections.abc import Callable
 from typing import Any
@@ -28,7 +28,7 @@ class Observer:
         """A member takes a message in, a client's among them."""
 
     def said(self, member: str, ready: Ready) -> None:
-        """What a member wants done."""
+        """Called when a member produces state, messages or events."""
 
     def durable(self, member: str, kept: Any) -> None:
         """A member will not forget this."""
@@ -48,12 +48,12 @@ class Watched:
         self.tick = protocol.tick
 
     def step(self, message: Message) -> None:
-        """As Protocol.step."""
+        """Passes a message to the observer, then to the protocol."""
         self._observer.heard(self._member, message)
         self._protocol.step(message)
 
     def ready(self) -> Ready:
-        """As Protocol.ready."""
+        """Returns the protocol's Ready, after passing it to the observer."""
         ready = self._protocol.ready()
         if ready.state is not None or ready.messages or ready.events:
             self._observer.said(self._member, ready)

@@ -19,17 +19,17 @@ TICK_NS = 10 * MS
 
 
 class ClientOptions(msgspec.Struct, frozen=True, kw_only=True):
-    """Who asks for what."""
+    """The number of clients and their workload."""
 
     count: int = 4
     operations: int = 120
-    """Of all clients together."""
+    """The total number of operations across all clients."""
     pause_ns: int = 20 * MS
     """Between an answer and the next request, in the mean."""
 
 
 class Options(msgspec.Struct, frozen=True, kw_only=True):
-    """What makes one run differ from another, besides its faults."""
+    """The parameters of a run, apart from its faults."""
 
     roles: dict[str, int]
     """How many members each role has."""

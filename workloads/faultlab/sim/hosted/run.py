@@ -23,7 +23,7 @@ from .world import HostedWorld
 
 
 class Simulated(NamedTuple):
-    """What the simulator has to know of a hosted system beside its protocol."""
+    """Describes a hosted system to the simulator."""
 
     system: HostedSystem
     observer: type[Observer]
@@ -33,7 +33,7 @@ class Simulated(NamedTuple):
     roles: Mapping[str, Sequence[int]]
     """How many members each role may have."""
     draw: Draw
-    """What clients ask."""
+    """Generates the clients' requests."""
 
 
 def simulate(
@@ -108,7 +108,7 @@ def _calm(world: HostedWorld, faults: Faults, crowd: Crowd) -> None:
 
 
 class HostedCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_fields=True):
-    """As Case; a system's own says which it is."""
+    """A reproducible run of a hosted system. Each system has its own subclass."""
 
     simulated: ClassVar[Simulated]
 
@@ -116,11 +116,11 @@ class HostedCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
     options: Options
 
     def simulate(self, trace: Trace | None) -> Outcome:
-        """As Case.simulate."""
+        """Runs this case and returns its outcome."""
         return simulate(self.simulated, self.seed, self.options, self.plan, self.rule, trace)
 
     def facts(self) -> dict[str, str]:
-        """As Case.facts."""
+        """Returns the main options by name, for the report."""
         members = ", ".join(
             f"{count} {role}{'s' * (count != 1)}" for role, count in self.options.roles.items()
         )

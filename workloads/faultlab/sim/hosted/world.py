@@ -67,7 +67,7 @@ class HostedWorld(World[HostedNode]):
         self.violation: str | None = None
 
     def start(self, name: str) -> bool:
-        """As World.start."""
+        """Starts a process on the machine unless it has one; returns whether one is running."""
         machine = self.machines[name]
         if machine.process is not None:
             return True
@@ -108,18 +108,18 @@ class HostedWorld(World[HostedNode]):
         return True
 
     def leader(self) -> Process[HostedNode] | None:
-        """As World.leader."""
+        """Returns the process that leads in the highest term, if any."""
         leading = [process for process in self.processes() if self._leads(process)]
         return max(leading, key=lambda process: cast("_Watch", process.watch).term or 0, default=None)
 
     def violated(self, member: str, what: str) -> None:
-        """As World.violated."""
+        """Records an invariant violation and stops the run."""
         self.recorder.note("violation", member, text=what)
         self.violation = self.violation or what
         self.loop.stopped = True
 
     def admits(self, changed: Process[Any]) -> bool:
-        """As World.admits: nobody loses data here but what was never durable."""
+        """Admits every process, because no durable data is lost in this world."""
         return changed is not None
 
     @staticmethod

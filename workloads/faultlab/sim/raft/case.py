@@ -12,7 +12,7 @@ from .words import SPEECH
 
 
 class RaftCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_fields=True):
-    """As Case."""
+    """A reproducible run of a Raft cluster."""
 
     speech = SPEECH
 
@@ -22,11 +22,11 @@ class RaftCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_f
     rule: Rule | None = None
 
     def simulate(self, trace: Trace | None) -> Outcome:
-        """As Case.simulate."""
+        """Runs this case and returns its outcome."""
         return simulate(self.seed, self.options, plan=self.plan, break_rule=self.rule, trace=trace)
 
     def facts(self) -> dict[str, str]:
-        """As Case.facts."""
+        """Returns the main options by name, for the report."""
         options, network = self.options, self.options.network
         return {
             "members": f"{options.members}, election timeout {options.election_ns / 1e6:.0f} ms,"

@@ -34,7 +34,7 @@ _DEFINITE = ("-NOTLEADER", "-BUSY", "-MOVED")
 
 
 class Request(msgspec.Struct, frozen=True):
-    """What one operation asks, in RESP and as the history has it."""
+    """One operation, both as a RESP command and in the history's form."""
 
     name: str
     args: tuple[bytes, ...]
@@ -42,7 +42,7 @@ class Request(msgspec.Struct, frozen=True):
     key: str
     value: Any = None
     queued: tuple[tuple[bytes, ...], ...] = ()
-    """Of EXEC: the commands of the transaction."""
+    """The commands of the transaction, if this is an EXEC."""
 
     @property
     def reads(self) -> bool:
@@ -61,7 +61,7 @@ class Attempt:
         self._machine = machine
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As Slot.resolve: the answer sets out to the client."""
+        """Sends the reply to the client over the simulated network."""
         del member, term
         self._client.answered_from_afar(self._number, self._machine, result)
 
@@ -78,7 +78,7 @@ class Client:
         self._last_write = 0
         self._request: Request | None = None
         self._attempt = 0
-        """Of all attempts of this client: an answer to another one than the present comes too late."""
+        """Numbers this client's attempts, so that late replies to earlier ones are ignored."""
         self._tries = 0
         self._uncertain = False
         """Whether an attempt at the present request may have worked."""
@@ -146,7 +146,7 @@ class Client:
         self._take(number, "-TIMEOUT no answer")
 
     def _take(self, number: int, result: Result) -> None:
-        """What came of an attempt, in the client's own eyes."""
+        """Handles the result of an attempt as the client sees it."""
         request = self._request
         if number != self._attempt or request is None:
             return
@@ -341,7 +341,7 @@ class Crowd:
         return self.rng.choice(self._machines())
 
     def delay_ns(self) -> int:
-        """Of one way between a client and a member."""
+        """Returns a one-way delay between a client and a member."""
         return int(self._delay_ns * self.rng.uniform(0.5, 1.5))
 
     def pause_ns(self, tries: int) -> int:
@@ -355,7 +355,7 @@ class Crowd:
 
 
 class Watcher(Protocol):
-    """Who hears of what clients see."""
+    """Receives the clients' observations."""
 
     def violated(self, member: str, what: str) -> None:
         """A promise was broken."""

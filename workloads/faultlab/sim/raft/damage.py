@@ -1,4 +1,4 @@
-"""What a disk may do to what it once had synced: flip bits, lose a write, put one in the place of another.
+"""Corrupts synced data as a disk can: flipped bits, lost writes and misdirected writes.
 
 Lost and misdirected writes are told of old writes, as they would be found at the next start. Only of those
 with a later one behind them: a disk that loses the very last write it has acknowledged cannot be told from

@@ -16,7 +16,7 @@ from .world import DATA_DIR, SimWorld
 
 
 class RaftFaults(Faults):
-    """As Faults."""
+    """Injects a plan's faults into a Raft cluster."""
 
     _world: SimWorld
 
@@ -26,7 +26,7 @@ class RaftFaults(Faults):
         self._crowd = crowd
 
     def pause(self, _action: Action, name: str) -> Undo | None:
-        """As Faults.pause, with an eye on leases."""
+        """Pauses a process, and tracks the effect on its lease."""
         machine = self._world.machines[name]
         process = machine.process
         if process is None or machine.paused:
@@ -46,7 +46,7 @@ class RaftFaults(Faults):
         return resume
 
     def damage(self, action: Action, name: str) -> Undo | None:
-        """What was synced is not there any more, or not what it was; found at the next start."""
+        """Removes or corrupts synced data. The member notices at its next start."""
         machine = self._world.machines[name]
         process = machine.process
         if process is None or not self._supervisor.may_lose([name]):

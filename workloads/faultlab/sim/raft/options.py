@@ -49,11 +49,11 @@ class DiskOptions(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ClientOptions(msgspec.Struct, frozen=True, kw_only=True):
-    """Who asks for what."""
+    """The number of clients and their workload."""
 
     count: int = 5
     operations: int = 200
-    """Of all clients together."""
+    """The total number of operations across all clients."""
     keys: int = 3
     value_bytes: int = 16
     sessions: float = 0.8

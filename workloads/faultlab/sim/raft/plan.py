@@ -31,7 +31,7 @@ def draw_plan(rng: Random, options: Options) -> tuple[Action, ...]:
 
 
 def _companions(rng: Random, action: Action, options: Options) -> list[Action]:
-    """What makes a fault worse: some troubles come in pairs, and hide from those who look at one alone."""
+    """Returns faults that aggravate this one, because some bugs need two at once."""
     chance = rng.random()
     lease = options.reads == "lease"
     if action.kind == "pause" and chance < (0.95 if lease else 0.7) and options.members > 1:

@@ -19,7 +19,7 @@ PROGRESS_OPERATIONS = 10
 
 
 class Recovery:
-    """Of one run, after its faults were taken back."""
+    """Checks that the cluster makes progress again after the run's faults are undone."""
 
     def __init__(self, world: SimWorld, supervisor: Supervisor, crowd: Crowd) -> None:
         self._world = world

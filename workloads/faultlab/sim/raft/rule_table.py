@@ -22,13 +22,13 @@ _DATA = "rule_seeds.json"
 
 
 class Found(msgspec.Struct, frozen=True):
-    """What a run showed."""
+    """A seed and the violation that it produced."""
 
     seed: int
     breaks: str
     """The promise: what stands before the colon of the violation."""
     violation: str
-    """In full, as that run told it."""
+    """The full violation message."""
 
 
 EXPECTED: Mapping[Rule, tuple[str, ...]] = MappingProxyType(
@@ -70,7 +70,7 @@ def recorded() -> dict[Rule, Found]:
 
 
 def shows(rule: Rule, seed: int) -> Found | None:
-    """What the seed shows of a rule: a promise of its broken without it, and none with it; else None."""
+    """Returns a finding if the seed violates the rule's invariant only with the rule off; otherwise None."""
     without = simulate(seed, break_rule=rule)
     if without.violation is None:
         return None

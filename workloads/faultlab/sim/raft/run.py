@@ -52,7 +52,7 @@ def simulate(
 
 
 def run_seed(seed: int, break_rule: str | None = None) -> Outcome:
-    """As `simulate`, without the history: small to send between processes."""
+    """Simulates a seed and drops the history, so that the outcome is cheap to send between processes."""
     return msgspec.structs.replace(simulate(seed, break_rule=rule_named(break_rule)), history=())
 
 

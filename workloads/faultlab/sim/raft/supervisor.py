@@ -1,4 +1,4 @@
-"""Who looks after the cluster: starts what has ended, brings in who joined, replaces who lost its data.
+"""Supervises the cluster: restarts members, starts new ones and replaces those that lost their data.
 
 It does what the operator of the lab does, and by the same order (`POST /membership` to the leader, repeated
 until it is reached), but sees members at once where the operator has to poll.
@@ -40,7 +40,7 @@ class Supervisor:
         self._world.loop.after(self._period_ns, self._poll)
 
     def start_all(self) -> None:
-        """Whoever is a member and not kept down runs."""
+        """Starts every member that no fault keeps down."""
         for name in self._world.machines:
             if self._world.machines[name].lives:
                 self._restart(name)
@@ -71,7 +71,7 @@ class Supervisor:
         return all(self._keeps_quorum(half, gone) for half in (*halves, self.wanted))
 
     def configurations(self) -> list[Configuration]:
-        """What the cluster has committed, and what any process goes by."""
+        """Returns the committed configuration and every one that a process is using."""
         known = [process.node.core.configuration for process in self._world.processes()]
         return [self._world.observer.configuration, *known]
 

@@ -1,4 +1,4 @@
-"""What stays wrong outside the core while the core has to make progress.
+"""Faults that persist outside the healthy majority while it must make progress.
 
 One kind of trouble for each machine outside, drawn from the seed. None of it may hold up the core for good:
 a member that hears nobody campaigns again and again, one that comes and goes brings later terms with it,

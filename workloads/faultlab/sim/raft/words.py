@@ -1,4 +1,4 @@
-"""What Raft's members say to each other, in words."""
+"""Describes Raft's messages for traces and diagrams."""
 
 from faultlab.raft.core.messages import (
     Append,
@@ -21,7 +21,7 @@ _HEARTBEATS = (Heartbeat, HeartbeatResponse)
 
 
 def frame_in_words(event: TraceEvent) -> str:
-    """What a frame says: `append 12..15 of term 3, commit 11`."""
+    """Describes a frame: `append 12..15 of term 3, commit 11`."""
     channel = int(event.text or 0)
     if channel == RAFT_CHANNEL:
         try:

@@ -171,7 +171,7 @@ class SimWorld(World[RaftNode]):
         return seen
 
     def ended(self, name: str) -> None:
-        """As World.ended."""
+        """Notifies the observer that a process has ended."""
         self.observer.ended(name)
 
     def config_of(self, name: str) -> RaftConfig:
@@ -214,27 +214,27 @@ class SimWorld(World[RaftNode]):
         return True
 
     def client_saw(self, what: str) -> None:
-        """As clients.Watcher."""
+        """Records a coverage mark that a client reached."""
         self.marks.reach(what)
 
     def violated(self, member: str, what: str) -> None:
-        """As World.violated, and clients.Watcher."""
+        """Records an invariant violation and stops the run."""
         self.observer.violated(member, what)
         self.loop.stopped = True
 
     # What machines and their connections call.
 
     def machine_of(self, member_id: str) -> Machine[RaftNode]:
-        """As World.machine_of."""
+        """Returns the machine that a member runs on."""
         return self.machines[name_of(member_id)]
 
     def request_sent(self, channel: int) -> None:
-        """As World.request_sent."""
+        """Records the coverage mark for forwarded requests."""
         if channel == REQUEST_CHANNEL:
             self.marks.reach("request forwarded")
 
     def admits(self, changed: Process) -> bool:
-        """As World.admits."""
+        """Refuses a process whose id was known with other data, unless that guard is off."""
         # As raft/member.py: reviveEmpty switches the whole guard off.
         if self.break_rule != "reviveEmpty":
             self.loop.after(1, self.refused_by_peer, changed)
@@ -250,7 +250,7 @@ class SimWorld(World[RaftNode]):
             self._lost(process.machine.name, process.id)
 
     def broke(self, process: Process, error: BaseException) -> None:
-        """As World.broke."""
+        """Ends a process that raised. Anything but a disk or storage error is a violation."""
         if process.ended:
             return
         name = process.machine.name
@@ -275,7 +275,7 @@ class SimWorld(World[RaftNode]):
 def core_settings(
     config: RaftConfig, options: Options, member_id: str, language: int = LANGUAGE
 ) -> CoreConfig:
-    """As a process has them, but for the length of a tick and for sizes that a short run comes up to."""
+    """Returns a real member's core settings, with the run's tick length and limits that it can reach."""
     return msgspec.structs.replace(
         core_config(config, member_id),
         election_ticks=options.election_ticks,

@@ -14,7 +14,7 @@ from .words import SPEECH
 
 
 class ShardsCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_fields=True):
-    """As Case."""
+    """A reproducible run of a sharded store."""
 
     speech = SPEECH
 
@@ -23,11 +23,11 @@ class ShardsCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
     plan: tuple[Action, ...]
 
     def simulate(self, trace: Trace | None) -> Outcome:
-        """As Case.simulate."""
+        """Runs this case and returns its outcome."""
         return simulate(self.seed, self.options, self.plan, self.rule, trace)
 
     def facts(self) -> dict[str, str]:
-        """As Case.facts."""
+        """Returns the main options by name, for the report."""
         options = self.options
         return {
             "store": f"{options.nodes} nodes, {options.shards} shards, {options.replicas} replicas of each,"

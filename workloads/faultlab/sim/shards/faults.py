@@ -27,7 +27,7 @@ _SLOWEST = 2.0
 
 
 class ShardsFaults(Faults):
-    """As Faults."""
+    """Injects a plan's faults into a sharded store."""
 
     _world: ShardsWorld
 
@@ -82,7 +82,7 @@ class ShardsFaults(Faults):
             self._world.loop.after(_ORDER_REST_NS, self._order, how, tries - 1)
 
     def _wanted(self, action: Action, current: ShardMap) -> ShardMap:
-        """What an order means with this map; raises NotNow."""
+        """Resolves an action against this shard map; raises NotNow."""
         rng, shards = Random(action.pick), sorted(current.shards)
         shard = rng.choice(shards)
         match action.detail:

@@ -1,4 +1,4 @@
-"""What the groups' logs decide, seen as soon as any member applies it, and held to the store's promises:
+"""Checks each group's entries against the store's invariants as soon as any member applies them:
 
 - one owner: no place is owned by two groups, whatever one replica or another knows of it;
 - replicas agree: all members of a group come to the same state by the same log;
@@ -31,7 +31,7 @@ from ..trace import Recorder
 _STATE_STRIDE = 16
 """Entries between two comparisons of the replicas' whole states; each step of a move has one."""
 _TERM_SHIFT = 32
-"""As store/mover.py numbers parts."""
+"""The position of the term in a part number; must match store/mover.py."""
 _ENDINGS = {"move": "shard moved", "split": "shard split", "merge": "shards merged"}
 
 _decode = msgspec.msgpack.Decoder(list).decode
@@ -41,7 +41,7 @@ OnStep = Callable[[str, Move, str], None]
 
 
 class Group:
-    """What the log of one group has decided so far."""
+    """The state that one group's log has decided so far."""
 
     def __init__(self, safety: Safety) -> None:
         self.safety = safety
@@ -55,7 +55,7 @@ class Group:
 
 
 class Observer:
-    """Of one run."""
+    """Checks the invariants of a sharded store during one run."""
 
     def __init__(self, report: Report, marks: Marks, recorder: Recorder) -> None:
         self._report = report
@@ -74,7 +74,7 @@ class Observer:
         self._refused: dict[bytes, None] = {}
 
     def group(self, number: GroupId) -> Group:
-        """As far as anybody knows."""
+        """Returns the observed state of a group, creating it on first use."""
         found = self.groups.get(number)
         if found is None:
             found = self.groups[number] = Group(Safety(self._in_group(number)))
@@ -125,7 +125,7 @@ class Observer:
         state: HardState | None,
         installed: SnapshotMeta | None,
     ) -> None:
-        """What a node has of a group is durable."""
+        """Records that a node's data for a group is durable."""
         if (node, group) not in self._left:
             self._promised[(node, group)] = None
             self.group(group).safety.synced(node, entries, state, installed)

@@ -40,13 +40,13 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     drift: float = 0.02
     """Clocks run faster or slower by up to this share."""
     segment_bytes: int = 8 * 1024
-    """Of a node's log."""
+    """The segment size of a node's log."""
     node_snapshot_bytes: int = 32 * 1024
     group_snapshot_bytes: int = 4 * 1024
     chunk_bytes: int = 512
     copy_bytes_per_s: float = 100_000
     part_keys: int = 2
-    """What goes to another group at once."""
+    """The number of keys sent to another group in one part."""
     few_changes: int = 1
     move_chunk_bytes: int = 512 * 1024
     wipes: float = 0

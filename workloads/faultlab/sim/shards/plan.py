@@ -1,4 +1,4 @@
-"""What happens to a store in one run, as data.
+"""Generates the plan of faults and shard operations for one run.
 
 Faults and orders to move come at random times; other faults wait for a certain step of a move.
 """
@@ -14,11 +14,11 @@ from ..topologies import draw_cut
 from .options import Options
 
 STEPS = ("begin", "take", "copy", "close", "finish", "gave", "flip", "end")
-"""Of a move: those of store/steps.py, the new map that says so, and the end of the old group."""
+"""The steps of a move: those of store/steps.py, publishing the new map, and ending the old group."""
 ROLES = ("source", "target", "directory")
 """Whose leader a fault is aimed at."""
 AIMED = {"crashAt": 4, "powerAt": 2, "pauseAt": 1, "cutAt": 2, "slowAt": 1, "lateAt": 2, "cancelAt": 1}
-"""By kind: how often, compared with the others."""
+"""The relative frequency of each kind of targeted fault."""
 ORDERS = ("move", "move", "split", "split", "merge", "merge", "cancel")
 
 

@@ -33,7 +33,7 @@ class StoreCrowd(Crowd):
     unread: dict[str, None]
 
     def next_request(self, client: int) -> Request | None:
-        """As Crowd.next_request."""
+        """Returns a read of a key that is still unread, or else a normal request."""
         if not self.unread:
             return super().next_request(client)
         key = next(iter(self.unread))
@@ -44,13 +44,13 @@ class StoreCrowd(Crowd):
     def record(
         self, process: int, kind: EventType, request: Request, value: Any, error: str | None = None
     ) -> None:
-        """As Crowd.record."""
+        """Records the operation, and marks a key as read after a successful read."""
         super().record(process, kind, request, value, error)
         if kind == "ok" and request.f == "get":
             self.unread.pop(request.key, None)
 
     def check_answer(self, client: int, request: Request, result: Result) -> None:
-        """As Crowd.check_answer; nobody has a session here."""
+        """Checks a reply, including that no list has a value twice. These clients use no sessions."""
         if request.name == "LRANGE" and isinstance(result, list) and len({*map(str, result)}) < len(result):
             self._watcher.violated("", f"exactly once: the list {request.key} has a value twice: {result}")
         super().check_answer(client, request, result)
@@ -142,7 +142,7 @@ def _calm(world: ShardsWorld, faults: ShardsFaults, crowd: StoreCrowd, keys: Seq
 
 
 def unsettled(world: ShardsWorld) -> str | None:
-    """What has not come to its end yet; None once everything has."""
+    """Describes the work that is still unfinished, or returns None."""
     current = world.observer.map
     if current is None:
         return "there is no map"

@@ -54,7 +54,7 @@ class WatchedStore:
         return getattr(self._store, name)
 
     def apply(self, entry: Entry) -> Result:
-        """As KeyValueStore.apply."""
+        """Applies an entry and reports it to the observer."""
         result = self._store.apply(entry)
         self._observer.applied(self._node, self._group, self._store, entry, result)
         return result
@@ -71,18 +71,18 @@ class WatchedLog:
         return getattr(self._log, name)
 
     def found(self, group: GroupId, founding: Founding) -> None:
-        """As SharedLog.found."""
+        """Creates a group and reports it to the observer."""
         self._observer.founded(self._node, group)
         self._log.found(group, founding)
 
     def open(self, group: GroupId) -> tuple[GroupStorage, Recovered]:
-        """As SharedLog.open."""
+        """Opens a group's storage with instrumentation."""
         storage, recovered = self._log.open(group)
         self._observer.opened(self._node, group, recovered)
         return cast("GroupStorage", _GroupStorage(storage, self._node, group, self._observer)), recovered
 
     def end(self, group: GroupId, version: int) -> None:
-        """As SharedLog.end."""
+        """Ends a group on this node and reports it to the observer."""
         self._observer.left(self._node, group)
         self._log.end(group, version)
 
@@ -105,6 +105,6 @@ class SimTeller(Teller):
         self._recorder = recorder
 
     def tell(self, kind: str, message: str, *_: Any, **__: Any) -> None:
-        """As Teller.tell."""
+        """Records an event in the trace."""
         del kind
         self._recorder.note("told", self.node, text=f"{self.node} {message}")

@@ -1,4 +1,4 @@
-"""What the nodes of a store say to each other, in words."""
+"""Describes the messages of a sharded store for traces and diagrams."""
 
 from collections.abc import Iterator
 
@@ -23,7 +23,7 @@ _map = msgspec.msgpack.Decoder(tuple[int, bytes]).decode
 
 
 def frame_in_words(event: TraceEvent) -> str:
-    """What a frame says: `group 3: append 12, term 3, commit 11`."""
+    """Describes a frame: `group 3: append 12, term 3, commit 11`."""
     match int(event.text or 0):
         case channel if channel == GROUPS_CHANNEL:
             return "; ".join(

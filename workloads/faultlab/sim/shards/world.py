@@ -68,7 +68,7 @@ class ShardsWorld(World[ShardNode]):
         self.on_ended = lambda name: self.loop.after(_REST_NS, self._start_again, name)
 
     def start(self, name: str) -> bool:
-        """As World.start."""
+        """Starts a process on the machine unless it has one; returns whether one is running."""
         machine, options = self.machines[name], self.options
         if machine.process is not None:
             return True
@@ -134,7 +134,7 @@ class ShardsWorld(World[ShardNode]):
         return True
 
     def leader(self) -> Process[ShardNode] | None:
-        """As World.leader: who directs the store."""
+        """Returns the leader of the directory group."""
         return self.leader_of(DIRECTORY)
 
     def leader_of(self, group: GroupId) -> Process[ShardNode] | None:
@@ -147,16 +147,16 @@ class ShardsWorld(World[ShardNode]):
         return max(leaders, key=lambda pair: pair[0], default=(0, None))[1]
 
     def violated(self, member: str, what: str) -> None:
-        """As World.violated, and clients.Watcher."""
+        """Records an invariant violation and stops the run."""
         self.recorder.note("violation", member, text=what)
         self.violation = self.violation or what
         self.loop.stopped = True
 
     def client_saw(self, what: str) -> None:
-        """As clients.Watcher; what matters here the observer sees (observer.py)."""
+        """Ignores client marks; observer.py records the relevant ones."""
 
     def admits(self, changed: Process[Any]) -> bool:
-        """As World.admits: a replacement, and nobody else."""
+        """Admits a process with changed data only if it is a replacement."""
         return disks.is_replacement(changed.uuid)
 
     def wipe(self, name: str) -> None:
@@ -185,7 +185,7 @@ class _ClientSlot:
         self._slot = slot
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As Slot.resolve."""
+        """Passes the reply on, turning -TRYAGAIN into -BUSY."""
         if isinstance(result, str) and result.startswith("-TRYAGAIN "):
             result = result.replace("-TRYAGAIN", "-BUSY", 1)
         self._slot.resolve(result, member, term)

@@ -1,1 +1,1 @@
-"""What a store's keys hold and what commands do to them: a module for each type or job, one table of all."""
+"""The store's data types and their commands: one module per type or job, and a table of all."""

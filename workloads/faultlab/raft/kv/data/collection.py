@@ -1,4 +1,4 @@
-"""What sets, hashes and sorted sets have in common: members, each once, with something behind each.
+"""The shared form of sets, hashes and sorted sets: unique members, each with a value.
 
 A collection is changed in place unless a frozen copy of the store shares it, as a list is (lists.py). Its
 members come in the order in which they were first added, which the log decided, so it is the same everywhere;
@@ -31,7 +31,7 @@ class Collection(msgspec.Struct):
     items: dict[bytes, Item]
     size: int
     generation: int
-    """As of a list."""
+    """The copy-on-write generation; see `ListValue.generation`."""
     _ranked: list[tuple[float, bytes]] | None = None
 
     @property
@@ -76,7 +76,7 @@ class Collection(msgspec.Struct):
 
 
 def size_of_item(member: bytes, item: Item) -> int:
-    """What a member counts for against MAX_COLLECTION_BYTES."""
+    """Returns the size that a member counts against MAX_COLLECTION_BYTES."""
     return len(member) + ITEM_OVERHEAD_BYTES + (len(item) if isinstance(item, bytes) else 0)
 
 

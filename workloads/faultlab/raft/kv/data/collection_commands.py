@@ -57,7 +57,7 @@ _KINDS: dict[int, Kind] = {0: "set", 1: "hash", 2: "zset"}
 _SET, _HASH, _SORTED = _KINDS
 _ANY, _LOWEST, _HIGHEST = map(int, Take)
 _ONE = -1
-"""For a count: one member, answered by itself."""
+"""Stands for an omitted count: the reply is a single member."""
 
 _SCORE = re.compile(rb"[+-]?(?:(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?)", re.IGNORECASE)
 _NOT_A_SCORE = error_line("ERR value is not a valid float")
@@ -87,7 +87,7 @@ def _prepare_hset(args: list[bytes]) -> Prepared:
 
 
 def _is_score(text: bytes) -> bool:
-    """As in Redis, a number that would overflow to infinity or underflow to zero is none."""
+    """Checks a score. Like Redis, rejects numbers that overflow to infinity or underflow to zero."""
     if not _SCORE.fullmatch(text):
         return False
     digits = text.lower().partition(b"e")[0]
@@ -208,7 +208,7 @@ def _pop_members(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _places(take: int, length: int, count: int, salt: bytes) -> Iterator[int]:
-    """Of `count` members in the order of `Collection.ranked`, each once."""
+    """Yields up to `count` distinct positions in `Collection.ranked`."""
     count = min(count, length)
     if take == _LOWEST:
         yield from range(count)
@@ -232,7 +232,7 @@ def _count_members(data: Keyspace, args: list[Any]) -> Result:
 
 
 def _get_members(data: Keyspace, args: list[Any]) -> Result:
-    """What is behind each of some members; of a set whether it is there. Null where it is not."""
+    """Returns each member's value, or null if it is absent. For a set, returns whether it is present."""
     _, key, kind, *members = args
     value = _find(data, key, kind)
     if isinstance(value, str):

@@ -2,7 +2,7 @@
 
 By log time (sessions.py): commands that give a deadline end with a stamp, which is the leader's clock when it
 proposes them. A deadline in seconds from now counts from there. When one is due the leader adds an entry
-TICK, which does nothing but move log time on (deadlines.py).
+TICK, which does nothing but move log time on (node/expiry.py).
 """
 
 from collections.abc import Callable
@@ -45,7 +45,7 @@ class When(IntEnum):
     """How a command says when a key goes."""
 
     KEEP = 0
-    """As before."""
+    """Keeps the existing deadline."""
     AFTER = 1
     """Milliseconds after the command's stamp."""
     AT = 2
@@ -113,7 +113,7 @@ def _encode_set(key: bytes, value: bytes, flags: int, when: int, amount_ms: int)
 
 
 def _amount(command: str, text: bytes, unit_ms: int, least: int | None = None) -> int | str:
-    """In milliseconds, or an error line."""
+    """Parses a time into milliseconds, or returns an error line."""
     number = parse_integer(text)
     if number is None:
         return NOT_AN_INTEGER

@@ -10,7 +10,7 @@ _ANY, _OPEN, _CLOSE, _NOT, _TO, _ONE, _ESCAPE = b"*[]^-?\\"
 
 @lru_cache(maxsize=64)
 def compile_glob(pattern: bytes) -> re.Pattern[bytes]:
-    """For `fullmatch`. What comes first between two stars is what counts, so no pattern makes it slow."""
+    """Compiles a glob for `fullmatch`. The first match between two stars is final, so no pattern is slow."""
     parts: list[list[bytes]] = [[]]
     for element in _elements(pattern):
         if element:

@@ -1,4 +1,4 @@
-"""What one command is: to the client who sends it, and to the log that holds it."""
+"""Describes a command in its two forms: the client's request and the log's instruction."""
 
 from collections.abc import Callable
 from enum import IntEnum, unique
@@ -21,7 +21,7 @@ _INT64_DIGITS = 20
 
 @unique
 class Op(IntEnum):
-    """What a command does; part of the log's format: a number keeps its meaning for ever."""
+    """Operation codes. They are part of the log format, so a number never changes its meaning."""
 
     SET = 1
     DEL = 2
@@ -65,7 +65,7 @@ class Op(IntEnum):
 
 
 UNSTAMPED = 2**63
-"""In place of a stamp: as a MessagePack integer its eight bytes."""
+"""The placeholder for a timestamp; it takes eight bytes as a MessagePack integer."""
 
 Prepared: TypeAlias = bytes | str
 """A command's encoding, or an error line."""
@@ -85,14 +85,14 @@ class Instruction(NamedTuple):
 
     op: Op
     since: int
-    """The version of the log's language that brought it (language.py)."""
+    """The version of the log format that introduced it (node/version_gate.py)."""
     kind: Kind
     run: Callable[[Keyspace, list[Any]], Result]
     """Does it, given the whole array. The same on every member: no clock, no chance."""
     fits: Callable[[list[Any]], bool]
     """Whether these are arguments as `prepare` makes them: a leader takes nothing else from a peer."""
     keys: slice = slice(1, 2)
-    """Of a write: which elements of the array are keys that it may change."""
+    """The elements of the array that are keys which a write may change."""
     stamped: bool = False
     """It depends on the time. So its last argument is UNSTAMPED, in whose place the leader puts its clock
     when it proposes the command, and log time has moved on to that when it is done (`Keyspace.now_ms`)."""
@@ -124,7 +124,7 @@ def parse_integer(text: bytes) -> int | None:
 
 
 def prepare_keys(op: Op) -> Callable[[list[bytes]], Prepared]:
-    """For a command whose arguments are keys alone."""
+    """Prepares a command whose arguments are all keys."""
     number = int(op)
 
     def run(args: list[bytes]) -> Prepared:
@@ -138,7 +138,7 @@ def prepare_keys(op: Op) -> Callable[[list[bytes]], Prepared]:
 
 
 def prepare_values(op: Op) -> Callable[[list[bytes]], Prepared]:
-    """For a command that takes a key and one value or more."""
+    """Prepares a command that takes a key and one or more values."""
     number = int(op)
 
     def run(args: list[bytes]) -> Prepared:

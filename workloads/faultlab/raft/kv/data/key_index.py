@@ -19,13 +19,13 @@ _STEP_KEYS = 20_000
 
 
 class KeyIndex:
-    """Of one store."""
+    """Groups one store's keys into hash buckets for SCAN."""
 
     def __init__(self, keys: Iterable[bytes]) -> None:
         self._buckets: defaultdict[int, list[bytes]] = defaultdict(list)
         self._missing = list(keys)
         self.size = 0
-        """With keys that are there twice, or no more."""
+        """The number of indexed keys, including duplicates and deleted ones."""
 
     def add(self, key: bytes) -> None:
         """A key that is new."""

@@ -19,7 +19,7 @@ GENERATIONS = count(1)
 """Numbers no store of this process has had: each store draws one when it begins and at each freeze."""
 
 MAX_EXPIRED_AT_ONCE = 10_000
-"""By one entry, some 10 ms of work; the rest goes with the next, which the leader adds while keys are due."""
+"""Keys expired by one entry, about 10 ms of work. The leader adds entries while more are due."""
 _SPARE_DEADLINES = 1000
 _SPARE_KEYS = 10_000
 
@@ -32,7 +32,7 @@ class ListValue(msgspec.Struct):
     items: list[bytes]
     size: int
     generation: int
-    """Of the freeze after which this object was made; an older one belongs to a frozen copy too."""
+    """The generation in which this object was created. Older objects are shared with a frozen copy."""
 
 
 Value: TypeAlias = bytes | ListValue | Collection
@@ -40,7 +40,7 @@ Data: TypeAlias = dict[bytes, Value]
 
 
 def type_name(value: Value | None) -> str:
-    """As TYPE answers it."""
+    """Returns the name that TYPE reports for a value."""
     if value is None:
         return "none"
     if isinstance(value, Collection):
@@ -63,7 +63,7 @@ class Keyspace(dict[bytes, Value]):
         self.now_ms = now_ms
         """Log time: the latest stamp of an entry so far (sessions.py)."""
         self.expires: dict[bytes, int] = dict(expires or {})
-        """By key: the log time at which it goes."""
+        """Each key's deadline in log time."""
         self._queue = [(deadline_ms, key) for key, deadline_ms in self.expires.items()]
         """A heap: each of `expires`, and some that are not true any more."""
         heapq.heapify(self._queue)
@@ -127,7 +127,7 @@ class IndexedKeyspace(Keyspace):
         super().__setitem__(key, value)
 
     def update(self, pairs: Iterable[tuple[bytes, Value]]) -> None:  # type: ignore[override]
-        """As MSET calls it."""
+        """Sets and indexes several keys, for MSET."""
         for key, value in pairs:
             self[key] = value
 

@@ -155,7 +155,7 @@ def _are_prefixes(argument: object) -> bool:
 
 
 _FLAGS = (*READ_FLAGS, "no_multi")
-"""What they answer may differ between members, and a transaction's answers must not."""
+"""Their replies may differ between members, so they are not allowed in transactions."""
 
 COMMANDS = (
     Command(CommandSpec("DBSIZE", 1, Kind.READ, "How many keys there are.", READ_FLAGS), _prepare_dbsize),

@@ -40,14 +40,14 @@ ITEM_OVERHEAD_BYTES = 16
 _LPUSH = int(Op.LPUSH)
 _LEFT, _RIGHT = 0, 1
 _ONE = -1
-"""For a count: one value, answered by itself."""
+"""Stands for an omitted count: the reply is a single value."""
 
 _NOT_POSITIVE = error_line("ERR value is out of range, must be positive")
 _TOO_LONG = error_line(f"ERR the list would be longer than {MAX_LIST_BYTES} bytes")
 
 
 def size_of(items: Sequence[bytes]) -> int:
-    """What values count for against MAX_LIST_BYTES."""
+    """Returns the size that values count against MAX_LIST_BYTES."""
     return sum(map(len, items)) + ITEM_OVERHEAD_BYTES * len(items)
 
 

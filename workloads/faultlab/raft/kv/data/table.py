@@ -9,7 +9,7 @@
 
 A new module has its line in `_MODULES`. That is all: REQ, transactions, permissions, followers that pass
 commands on, and the gate that keeps a new command out of the log while a member runs an older version
-(gate.py) follow from the rows. An operation that exists never gets other arguments or another meaning: logs
+(version_gate.py) follow from the rows. An existing operation never changes its arguments or meaning: logs
 hold it, and older members must do the same with it. What clients may say anew (an option of SET) becomes an
 operation of its own.
 
@@ -31,12 +31,12 @@ _MODULES = (strings, lists, collection_commands, keys, listing, expiry)
 COMMANDS: Mapping[str, Command] = MappingProxyType(
     {row.spec.name: row for module in _MODULES for row in module.COMMANDS}
 )
-"""By upper-case name."""
+"""The commands by upper-case name."""
 
 INSTRUCTIONS: Mapping[int, Instruction] = MappingProxyType(
     {int(row.op): row for module in _MODULES for row in module.INSTRUCTIONS}
 )
-"""By number."""
+"""The instructions by operation code."""
 
 
 def _check(commands: Mapping[str, Command], instructions: Mapping[int, Instruction]) -> None:

@@ -1,4 +1,4 @@
-"""What is seen of one process from outside: every message it takes in, every Ready it hands out.
+"""Instruments a process so that the observer sees every incoming message and every Ready.
 
 `WatchedRaft` is the real core with a window in it. What shows there goes to the promises (safety.py), the
 coverage marks (marks.py) and the trace. Nothing here changes what the core does.
@@ -87,23 +87,23 @@ class WatchedStorage:
         return getattr(self._storage, name)
 
     def add_entries(self, entries: list[Entry]) -> None:
-        """As Storage.add_entries."""
+        """Records the entries and passes them to the storage."""
         self._entries += entries
         self._storage.add_entries(entries)
 
     def add_hard_state(self, state: HardState) -> None:
-        """As Storage.add_hard_state."""
+        """Records the hard state and passes it to the storage."""
         self._state = state
         self._storage.add_hard_state(state)
 
     def install(self, meta: SnapshotMeta, disk: Any, done: Any) -> None:
-        """As Storage.install: what was gathered before is forgotten."""
+        """Installs a snapshot and discards the entries batched before it."""
         self._entries = []
         self._installed = meta
         self._storage.install(meta, disk, done)
 
     def start_sync(self, disk: Any, done: Any) -> None:
-        """As Storage.start_sync; what it writes counts as durable once the disk says so."""
+        """Starts a sync. Its data counts as durable once the disk completes it."""
         entries, self._entries = self._entries, []
         state, self._state = self._state, None
         installed, self._installed = self._installed, None

@@ -1,4 +1,4 @@
-"""From what the processes do to promises, coverage marks and the trace."""
+"""Feeds the processes' actions into the invariant checks, the coverage marks and the trace."""
 
 import msgspec
 
@@ -33,7 +33,7 @@ _STAMPED = (_REQ, int(Op.SESSION_OPEN), int(Op.SESSION_CLOSE), int(Op.EXEC), _TI
 
 
 class ProcessView:
-    """What was last seen of one process."""
+    """The last observed state of one process."""
 
     __slots__ = (
         "before",
@@ -71,7 +71,7 @@ class Observer:
         self._marks = marks
         self._recorder = recorder
         self.seen: dict[str, ProcessView] = {}
-        """By machine, the process that runs there."""
+        """The running process of each machine."""
         self.applied = 0
         """The highest index that any member has applied."""
         self.configuration = Configuration()

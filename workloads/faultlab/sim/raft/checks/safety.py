@@ -70,7 +70,7 @@ class ShadowLog:
 
 
 class Durable:
-    """What one member has made durable, and so promised to know for ever."""
+    """The state that one member has made durable and must never lose."""
 
     __slots__ = ("log", "state", "uuid")
 
@@ -81,7 +81,7 @@ class Durable:
 
 
 class Safety:
-    """What the cluster has promised so far."""
+    """Checks Raft's safety properties across the cluster."""
 
     def __init__(self, report: Report) -> None:
         self._report = report
