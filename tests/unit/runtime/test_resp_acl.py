@@ -16,8 +16,8 @@ from faultlab.raft.kv.commands import COMMANDS, confine, prepare, stamp, unwrap
 from faultlab.raft.kv.store import KeyValueStore
 from faultlab.runtime.errors import ConfigError
 from faultlab.runtime.resp.acl import AccessControl
-from faultlab.runtime.resp.client_state import MAX_FAILED_LOGINS
 from faultlab.runtime.resp.handler import MAX_USER_BYTES, CommandSpec, Kind, Slot
+from faultlab.runtime.resp.local_commands import MAX_FAILED_LOGINS
 from faultlab.runtime.resp.server import RespServer
 
 from .test_resp_connection import Client, World

@@ -10,11 +10,13 @@ lets more than MAX_OUTPUT_BYTES of replies come up all the same is cut off, as R
 import asyncio
 from collections import deque
 from functools import partial
-from typing import TYPE_CHECKING, cast
+from typing import Protocol, cast
 
 from faultlab.contract.addresses import host_port
-from faultlab.runtime.resp.client_state import Caller, run_local
+from faultlab.runtime.resp.client_state import ClientState
+from faultlab.runtime.resp.local_commands import ServerInfo, run_local
 
+from ..durations import Durations
 from ..errors import ProtocolError
 from .encoder import Result, encode, encode_meta, error_line
 from .handler import CommandSpec, Kind, PerConnection, Shape, Slot
@@ -26,14 +28,11 @@ from .transaction import (
     NOT_INSIDE,
     UNSUPPORTED,
     WATCH_INSIDE,
+    DiscardedSlot,
     ExecSlot,
     Transaction,
-    Unheard,
     WatchSlot,
 )
-
-if TYPE_CHECKING:
-    from .server import RespServer
 
 MAX_IN_FLIGHT = {Kind.LOCAL: 1, Kind.READ: 64, Kind.WRITE: 1024}
 """Fewer reads, whose replies may be long."""
@@ -47,6 +46,26 @@ _MAX_WRITTEN_KEYS = 16_384
 """Beyond it a pipeline of writes that may overtake each other is drained before it continues."""
 _READ_AHEAD_BYTES = 64 * 1024
 """What a stalled connection may still take in before its socket is no longer read."""
+
+
+class Server(ServerInfo, Protocol):
+    """The part of the server that a connection uses."""
+
+    commands: dict[bytes, CommandSpec]
+    durations: dict[Kind, Durations]
+
+    @property
+    def connections(self) -> int:
+        """The number of connected clients."""
+
+    def admit(self, connection: "RespConnection") -> bool:
+        """Registers a new connection; returns False at the connection limit."""
+
+    def forget(self, connection: "RespConnection") -> None:
+        """Unregisters a closed connection."""
+
+    def flush_soon(self, connection: "RespConnection") -> None:
+        """Schedules a flush for the next iteration of the event loop."""
 
 
 class ReplySlot:
@@ -66,7 +85,7 @@ class ReplySlot:
 class RespConnection(asyncio.Protocol):
     """The protocol of one client's socket."""
 
-    def __init__(self, server: "RespServer") -> None:
+    def __init__(self, server: Server) -> None:
         self._server = server
         handler = server.handler
         self._handler = handler.for_connection() if isinstance(handler, PerConnection) else handler
@@ -74,7 +93,7 @@ class RespConnection(asyncio.Protocol):
         self._commands = server.commands
         self._parser = RequestParser()
         self._transport: asyncio.Transport | None = None
-        self.caller = Caller()
+        self.client = ClientState()
         self._bound_requests()
         self._slots: deque[ReplySlot] = deque()
         self._out: list[bytes] = []
@@ -100,8 +119,8 @@ class RespConnection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport = cast(asyncio.Transport, transport)
-        self.caller.peer = _address(transport.get_extra_info("peername"))
-        self.caller.local = _address(transport.get_extra_info("sockname"))
+        self.client.peer = _address(transport.get_extra_info("peername"))
+        self.client.local = _address(transport.get_extra_info("sockname"))
         if not self._server.admit(self):
             transport.write(b"-ERR max number of clients reached\r\n")
             self._closing = True
@@ -110,7 +129,7 @@ class RespConnection(asyncio.Protocol):
     def connection_lost(self, _exc: Exception | None) -> None:
         self._closing = True
         self._server.forget(self)
-        self._forget_watches(self.caller.watches)
+        self._forget_watches(self.client.watches)
 
     def eof_received(self) -> bool:
         """The client sends no more, but may still read: it gets the replies that it waits for."""
@@ -138,10 +157,10 @@ class RespConnection(asyncio.Protocol):
         """A slot's answer has come."""
         if self._closing:
             return
-        caller = self.caller
-        reply = encode(result, caller.resp3)
-        if caller.meta:
-            reply = b"*2\r\n" + reply + encode_meta(member, term, caller.resp3)
+        client = self.client
+        reply = encode(result, client.resp3)
+        if client.meta:
+            reply = b"*2\r\n" + reply + encode_meta(member, term, client.resp3)
         self._answer(slot, reply)
 
     def _answer(self, slot: ReplySlot, reply: bytes) -> None:
@@ -212,8 +231,8 @@ class RespConnection(asyncio.Protocol):
                     return True
                 spec = self._find(args)
                 if spec is None:
-                    if self.caller.transaction is not None:
-                        self.caller.transaction.broken = True
+                    if self.client.transaction is not None:
+                        self.client.transaction.broken = True
                     continue
             else:
                 spec, args = self._waiting
@@ -245,7 +264,7 @@ class RespConnection(asyncio.Protocol):
             self._fail(f"ERR wrong number of arguments for '{spec.name.lower()}' command", 0)
             return None
         elif self._access is not None:
-            problem = self._access.problem(self.caller.user, spec, args, self._handler.unwrap)
+            problem = self._access.problem(self.client.user, spec, args, self._handler.unwrap)
             if problem is not None:
                 self._open_slot(0).resolve(problem, None, None)
                 return None
@@ -253,33 +272,33 @@ class RespConnection(asyncio.Protocol):
 
     def _bound_requests(self) -> None:
         """Strangers may not make us hold as much as users may."""
-        stranger = self._access is not None and self.caller.user is None
+        stranger = self._access is not None and self.client.user is None
         self._parser.max_request_bytes = MAX_REQUEST_BYTES_BEFORE_LOGIN if stranger else MAX_REQUEST_BYTES
 
     def _start(self, spec: CommandSpec, args: list[bytes]) -> None:
         if spec.kind is not self._kind:
             self._kind = spec.kind
             self._max_slots = MAX_IN_FLIGHT[spec.kind]
-        if self.caller.transaction is not None and self._queue(self.caller.transaction, spec, args):
+        if self.client.transaction is not None and self._queue(self.client.transaction, spec, args):
             return
         if spec.kind is Kind.LOCAL:
             self._answer_locally(spec, args)
-            if self.caller.quitting:
+            if self.client.quitting:
                 self.close()
             return
-        user = self.caller.user
+        user = self.client.user
         command = self._handler.prepare(spec, args, "" if user is None else user.name)
         if spec.names_keys and user is not None and isinstance(command, bytes):
             command = self._handler.confine(command, user.readable)
         if isinstance(command, str):
             self._open_slot(0).resolve(command, None, None)
         elif spec.name == "WATCH":
-            place = WatchSlot(self._open_slot(len(command)), args[1:], self.caller.watches)
+            place = WatchSlot(self._open_slot(len(command)), args[1:], self.client.watches)
             self._handler.submit(spec.kind, command, place)
         else:
             slot: Slot = self._open_slot(len(command))
             if (shape := self._shape(spec, args)) is not None:
-                slot = ShapedSlot(slot, shape, self.caller.resp3)
+                slot = ShapedSlot(slot, shape, self.client.resp3)
             self._until_timed -= 1
             if not self._until_timed:
                 self._until_timed = ONE_IN
@@ -311,7 +330,7 @@ class RespConnection(asyncio.Protocol):
             result = NOT_INSIDE
             transaction.broken = True
         elif spec.kind is Kind.LOCAL:
-            result = transaction.add(partial(run_local, self, self._server, spec, args))
+            result = transaction.add(partial(run_local, self.client, self._server, spec, args))
         else:
             command = self._handler.prepare(spec, args, self._user_name())
             transaction.broken |= isinstance(command, str)
@@ -321,8 +340,8 @@ class RespConnection(asyncio.Protocol):
 
     def _execute(self, transaction: Transaction, spec: CommandSpec, args: list[bytes]) -> None:
         """Sends what was queued."""
-        caller = self.caller
-        watches, caller.watches, caller.transaction = caller.watches, [], None
+        client = self.client
+        watches, client.watches, client.transaction = client.watches, [], None
         command: bytes | str = EXEC_ABORT
         if not transaction.broken:
             command = self._handler.prepare_transaction(
@@ -332,7 +351,7 @@ class RespConnection(asyncio.Protocol):
             self._open_slot(0).resolve(command, None, None)
             self._forget_watches(watches)
         else:
-            slot = ExecSlot(self._open_slot(len(command)), transaction, self)
+            slot = ExecSlot(self._open_slot(len(command)), transaction, self.client)
             self._handler.submit(Kind.WRITE, command, slot)
 
     def _forget_watches(self, watches: list[tuple[bytes, int]]) -> None:
@@ -341,22 +360,22 @@ class RespConnection(asyncio.Protocol):
             spec = self._handler.commands["EXEC"]
             command = self._handler.prepare_transaction(spec, [b"EXEC"], self._user_name(), [], watches)
             if isinstance(command, bytes):
-                self._handler.submit(Kind.WRITE, command, Unheard())
+                self._handler.submit(Kind.WRITE, command, DiscardedSlot())
 
     def _user_name(self) -> str:
-        return "" if self.caller.user is None else self.caller.user.name
+        return "" if self.client.user is None else self.client.user.name
 
     def _answer_locally(self, spec: CommandSpec, args: list[bytes]) -> None:
         """In the protocol that the command leaves; META's own replies come as they would without it."""
-        meta_before, watches = self.caller.meta, self.caller.watches
-        result = run_local(self, self._server, spec, args)
-        if self.caller.watches is not watches:
+        meta_before, watches = self.client.meta, self.client.watches
+        result = run_local(self.client, self._server, spec, args)
+        if self.client.watches is not watches:
             self._forget_watches(watches)
         if self._access is not None:
             self._bound_requests()
-        reply = encode(result, self.caller.resp3)
-        if meta_before and self.caller.meta:
-            reply = b"*2\r\n" + reply + encode_meta(None, None, self.caller.resp3)
+        reply = encode(result, self.client.resp3)
+        if meta_before and self.client.meta:
+            reply = b"*2\r\n" + reply + encode_meta(None, None, self.client.resp3)
         self._answer(self._open_slot(0), reply)
 
     def _open_slot(self, cost: int) -> ReplySlot:

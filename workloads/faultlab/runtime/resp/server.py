@@ -6,7 +6,7 @@ import struct
 import time
 
 from faultlab.contract.addresses import host_port, listen_host
-from faultlab.runtime.resp.client_state import LOCAL_COMMANDS
+from faultlab.runtime.resp.local_commands import LOCAL_COMMANDS
 
 from ..durations import Durations
 from ..errors import ListenError
@@ -83,7 +83,7 @@ class RespServer:
         if len(self._connections) >= self.max_connections:
             return False
         self._last_id += 1
-        connection.caller.id = self._last_id
+        connection.client.id = self._last_id
         self._connections.add(connection)
         return True
 

@@ -11,14 +11,11 @@ transaction before they read a reply, so refusing only MULTI would run its comma
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from .encoder import Result, error_line
 from .handler import Shape, Slot
 from .shapes import NULL_ARRAY, shaped
-
-if TYPE_CHECKING:
-    from .connection import RespConnection
 
 MAX_TRANSACTION_BYTES = 4 * 1024 * 1024
 """Of what is queued; as one request."""
@@ -73,20 +70,26 @@ class Transaction:
         return [next(answers) if local is None else local() for local in self._answers]
 
 
+class _Client(Protocol):
+    """The client state that decides how a reply is encoded."""
+
+    resp3: bool
+
+
 class ExecSlot:
     """The place of EXEC's reply."""
 
-    __slots__ = ("_connection", "_slot", "_transaction")
+    __slots__ = ("_client", "_slot", "_transaction")
 
-    def __init__(self, slot: Slot, transaction: Transaction, connection: "RespConnection") -> None:
+    def __init__(self, slot: Slot, transaction: Transaction, client: _Client) -> None:
         self._slot = slot
         self._transaction = transaction
-        self._connection = connection
+        self._client = client
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
         """As `Slot.resolve`."""
-        answer = self._transaction.merge(result, self._connection.caller.resp3)
-        if answer is None and not self._connection.caller.resp3:
+        answer = self._transaction.merge(result, self._client.resp3)
+        if answer is None and not self._client.resp3:
             answer = NULL_ARRAY
         self._slot.resolve(answer, member, term)
 
@@ -109,7 +112,7 @@ class WatchSlot:
         self._slot.resolve(result, member, term)
 
 
-class Unheard:
+class DiscardedSlot:
     """The place of a reply that nobody waits for."""
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
