@@ -1,14 +1,19 @@
-"""`faultlab-node SYSTEM --config FILE`: one member of one system, as a process."""
+"""`faultlab-node SYSTEM --config FILE`: one member of one system, as a process.
+
+PROGRAMS lists the subcommands. Each imports its system late to save start-up time: a member loads no other
+system, and `--help` or a bad configuration loads none.
+"""
 
 import argparse
 import logging
 import os
 import signal
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from importlib import import_module
 from pathlib import Path
-from typing import TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 import msgspec
 
@@ -20,13 +25,20 @@ from faultlab.contract.member import EXIT_DATA, RaftConfig
 from faultlab.contract.ports import ADMIN_PORT, LOCUST_PORT
 from faultlab.contract.sharding import ShardsConfig
 from faultlab.runtime.errors import ConfigError, MemberError
-from faultlab.systems import ALONE, HOSTED
+from faultlab.systems import HOSTED
 
 _MAX_CONFIG_BYTES = 1024 * 1024
 
-PROTOCOLS = {**HOSTED, **ALONE}
-
 ConfigT = TypeVar("ConfigT")
+
+
+class Program(NamedTuple):
+    """One subcommand: its help texts, its options and the function that runs it."""
+
+    summary: str
+    description: str
+    add_arguments: Callable[[argparse.ArgumentParser], None]
+    run: Callable[[argparse.Namespace], None]
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -38,14 +50,7 @@ def main(argv: Sequence[str] | None = None) -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: sys.exit(0))
     try:
-        if arguments.system == "lockers":
-            _run_lockers(arguments)
-        elif arguments.system == "shards":
-            _run_shards(arguments)
-        elif arguments.system in PROTOCOLS:
-            _run_hosted(arguments)
-        else:
-            _run_raft(arguments)
+        PROGRAMS[arguments.system].run(arguments)
     except MemberError as error:
         sys.exit(_complain(error, error.exit_code))
 
@@ -56,15 +61,13 @@ def _parser() -> argparse.ArgumentParser:
     )
     parser.add_argument("--version", action="version", version=f"faultlab-node {__version__}")
     systems = parser.add_subparsers(dest="system", required=True, metavar="SYSTEM")
-    raft = systems.add_parser(
-        "raft",
-        help="a key-value store replicated by Raft",
-        description="One member of a RaftCluster: clients (RESP), peers and admin HTTP on the ports that"
-        " the configuration gives it. A cluster begins when a majority of its members has started with empty"
-        ' data directories: once it serves, set "initialState": "existing" in the configuration, so that'
-        " members that have lost their data are refused (exit code 65) and do not begin another cluster.",
-    )
-    raft.add_argument(
+    for name, program in PROGRAMS.items():
+        program.add_arguments(systems.add_parser(name, help=program.summary, description=program.description))
+    return parser
+
+
+def _add_raft_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
         "--config",
         type=Path,
         required=True,
@@ -72,32 +75,30 @@ def _parser() -> argparse.ArgumentParser:
         help='JSON, the same for all members: {"cluster": "demo", "members": [{"name": "demo-0", "host":'
         ' "10.0.0.1"}, ...], "dataDir": "/data"}; docs/systems/raft.md has a whole one',
     )
-    _add_place(raft)
-    raft.add_argument(
+    _add_member_arguments(parser)
+    parser.add_argument(
         "--replace",
         action="store_true",
         help="this member has lost its data: have the leader replace it, and start under the new id. For one"
         " start: each makes a new id, so it does not belong into a unit file",
     )
-    for name, what in PROTOCOLS.items():
-        hosted = systems.add_parser(name, help=what, description=f"One member of {what}.")
-        hosted.add_argument(
-            "--config",
-            type=Path,
-            required=True,
-            metavar="FILE",
-            help='JSON, the same for all members: {"cluster": "demo", "members": [{"name": "demo-0", "host":'
-            ' "10.0.0.1", "role": "..."}, ...], "dataDir": "/data"};'
-            f" docs/systems/{name}.md has a whole one",
-        )
-        _add_place(hosted)
-    shards = systems.add_parser(
-        "shards",
-        help="a key-value store in shards, each replicated by Raft",
-        description="One node of a ShardedStore: clients (RESP), peers and admin HTTP on the ports that the"
-        " configuration gives it.",
+
+
+def _add_hosted_arguments(name: str, parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--config",
+        type=Path,
+        required=True,
+        metavar="FILE",
+        help='JSON, the same for all members: {"cluster": "demo", "members": [{"name": "demo-0", "host":'
+        ' "10.0.0.1", "role": "..."}, ...], "dataDir": "/data"};'
+        f" docs/systems/{name}.md has a whole one",
     )
-    shards.add_argument(
+    _add_member_arguments(parser)
+
+
+def _add_shards_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
         "--config",
         type=Path,
         required=True,
@@ -106,20 +107,17 @@ def _parser() -> argparse.ArgumentParser:
         ' [{"address": {"name": "demo-0", "host": "10.0.0.1"}}, ...]}}; docs/systems/sharding.md has a whole'
         " one",
     )
-    _add_place(shards)
-    lockers = systems.add_parser(
-        "lockers",
-        help="clients of one lock of a LockComparison",
-        description="Clients that take a lock, write to what it protects and give it back, over and over.",
-    )
-    lockers.add_argument("--config", type=Path, required=True, metavar="FILE", help="a LockersConfig as JSON")
-    lockers.add_argument("--listen", default=ALL_ADDRESSES, metavar="ADDRESS", help="default: %(default)s")
-    lockers.add_argument("--admin-port", type=int, default=ADMIN_PORT, help="default: %(default)s")
-    lockers.add_argument("--port", type=int, default=LOCUST_PORT, help="of the history; default: %(default)s")
-    return parser
+    _add_member_arguments(parser)
 
 
-def _add_place(parser: argparse.ArgumentParser) -> None:
+def _add_lockers_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--config", type=Path, required=True, metavar="FILE", help="a LockersConfig as JSON")
+    parser.add_argument("--listen", default=ALL_ADDRESSES, metavar="ADDRESS", help="default: %(default)s")
+    parser.add_argument("--admin-port", type=int, default=ADMIN_PORT, help="default: %(default)s")
+    parser.add_argument("--port", type=int, default=LOCUST_PORT, help="of the history; default: %(default)s")
+
+
+def _add_member_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--member",
         default=os.environ.get("POD_NAME"),
@@ -134,13 +132,12 @@ def _add_place(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def _run_hosted(arguments: argparse.Namespace) -> None:
+def _run_hosted(package: str, arguments: argparse.Namespace) -> None:
     config = read_config(arguments.config, GroupConfig, f"a {arguments.system} group")
     _require_member(arguments)
     from faultlab.runtime.hosted.member import HostedMember
     from faultlab.runtime.process import log_to_stderr, run
 
-    package = {"guard": "critical_section"}.get(arguments.system, arguments.system)
     system = import_module(f"faultlab.{package}.system").SYSTEM
     log_to_stderr()
     run(lambda: HostedMember(system, config, arguments.member, arguments.listen))
@@ -180,7 +177,6 @@ def _require_member(arguments: argparse.Namespace) -> None:
 def _run_raft(arguments: argparse.Namespace) -> None:
     config = read_config(arguments.config, RaftConfig, "a RaftCluster")
     _require_member(arguments)
-    # Imported here: --help and a wrong configuration need no event loop.
     from faultlab.raft.errors import BadState, RaftError
     from faultlab.raft.identity import IdentityRefused
     from faultlab.raft.member import RaftMember
@@ -202,8 +198,51 @@ def _run_raft(arguments: argparse.Namespace) -> None:
         sys.exit(_complain(error, MemberError.exit_code))
 
 
+def _hosted(name: str, summary: str, *, package: str) -> Program:
+    """Builds the subcommand for a protocol whose SYSTEM is in `faultlab.PACKAGE.system`."""
+    return Program(
+        summary,
+        f"One member of {summary}.",
+        partial(_add_hosted_arguments, name),
+        partial(_run_hosted, package),
+    )
+
+
+PROGRAMS: Final = {
+    "raft": Program(
+        summary="a key-value store replicated by Raft",
+        description="One member of a RaftCluster: clients (RESP), peers and admin HTTP on the ports that"
+        " the configuration gives it. A cluster begins when a majority of its members has started with empty"
+        ' data directories: once it serves, set "initialState": "existing" in the configuration, so that'
+        " members that have lost their data are refused (exit code 65) and do not begin another cluster.",
+        add_arguments=_add_raft_arguments,
+        run=_run_raft,
+    ),
+    **{name: _hosted(name, summary, package=name) for name, summary in HOSTED.items()},
+    # Not in HOSTED, because it has no simulation.
+    "guard": _hosted(
+        "guard",
+        "what the locks of a LockComparison protect, and who sees when they do not",
+        package="critical_section",
+    ),
+    "shards": Program(
+        summary="a key-value store in shards, each replicated by Raft",
+        description="One node of a ShardedStore: clients (RESP), peers and admin HTTP on the ports that the"
+        " configuration gives it.",
+        add_arguments=_add_shards_arguments,
+        run=_run_shards,
+    ),
+    "lockers": Program(
+        summary="clients of one lock of a LockComparison",
+        description="Clients that take a lock, write to what it protects and give it back, over and over.",
+        add_arguments=_add_lockers_arguments,
+        run=_run_lockers,
+    ),
+}
+
+
 def read_config(path: Path, kind: type[ConfigT], of: str) -> ConfigT:
-    """The configuration in `path`, whose it should be in `of`; raises ConfigError with what is wrong."""
+    """Reads the configuration in `path`; raises ConfigError, in which `of` names the expected system."""
     try:
         if path.stat().st_size > _MAX_CONFIG_BYTES:
             raise ConfigError(f"{path} is longer than {_MAX_CONFIG_BYTES} bytes; is it the configuration?")

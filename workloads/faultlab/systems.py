@@ -8,9 +8,4 @@ from typing import Final
 HOSTED: Final = {
     "paxos": "a group that agrees on one value, by single-decree Paxos",
 }
-"""By name, what a member is one of."""
-
-ALONE: Final = {
-    "guard": "what the locks of a LockComparison protect, and who sees when they do not",
-}
-"""Hosted as the others are, and nothing that a simulator could break."""
+"""Maps each name to the description in `faultlab-node --help`."""
