@@ -120,8 +120,8 @@ class ShardMember:
             lambda: self._node.router.leader_of(DIRECTORY),
         ).actions
         self.proof = None if key is None else proof_of(config.cluster, key)
-        below = self._node.router, self._node.maps, loop, self._node.service
-        gatherer = Gatherer(member, *below)
+        self._node.enable_hot_key_rules()
+        gatherer = Gatherer(member, self._node.router, self._node.maps, loop)
         self._resp, self._resp_by_map = (
             RespServer(
                 door(gatherer, self._info),

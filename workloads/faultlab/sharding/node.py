@@ -39,6 +39,7 @@ from .placement.intervals import Intervals
 from .placement.partition import space_of
 from .placement.shard_map import DIRECTORY, GroupId, ShardMap
 from .replacement.rejoin import Rejoin
+from .router.hot_keys.dispatch import Ruled
 from .router.router import PATIENCE_S, Router
 from .service import Service
 from .settings import group_settings
@@ -110,8 +111,6 @@ class ShardNode:
         self._tick_s = config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
         self.groups: dict[GroupId, GroupMember] = {}
         self._movers: dict[GroupId, Mover] = {}
-        self._stops: dict[GroupId, ShortStop] = {}
-        """Of groups that this node leads and that close places, or have just done so."""
         self.maps = Maps(under.peers.links, config.directory, self._follow)
         self._shared = Shared(
             name,
@@ -134,7 +133,7 @@ class ShardNode:
             under.peers.links,
             under.timer,
             under.clock.monotonic_ns(),
-            self._serve,
+            self.service.serve,
         )
         self.controller = Controller(config, self.maps, self.ask, teller)
         self.loads = Loads()
@@ -234,7 +233,7 @@ class ShardNode:
                     mover.advance(member.node.core.term)
                 else:
                     mover.stop()
-        if self._stops:
+        if self.service.pauses:
             self._look_at_stops()
         self._look_at_directory()
         self._ticks += count
@@ -249,28 +248,25 @@ class ShardNode:
         """Whoever waits is told what is known."""
         self._stopped = True
         self.router.stop()  # first: what is refused from now on is not tried again
-        stops, self._stops = self._stops, {}  # or those who come again at once would wait again
-        for stop in stops.values():
-            stop.over()
+        # Cleared first, or requests that are retried at once would wait again.
+        pauses, self.service.pauses = self.service.pauses, {}
+        for pause in pauses.values():
+            pause.over()
         for member in self.groups.values():
             member.node.stop()
 
-    def _serve(self, member: GroupMember, kind: Kind, command: bytes, slot: Slot, own: bool) -> None:
-        """As Service.serve, but for what is just passing to another group."""
-        if self._stops and not own:
-            stop = self._stops.get(member.group)
-            if stop is not None and stop.holds(command, slot):
-                return
-        self.service.serve(member, kind, command, slot, own)
+    def enable_hot_key_rules(self) -> None:
+        """Routes client requests for cached, scattered and sub-sharded keys by the rules of the map."""
+        self.router.rule_handler = Ruled(self.router, self.maps, self._under.timer, self.service).take
 
     def _look_at_stops(self) -> None:
-        for group, stop in list(self._stops.items()):
+        for group, pause in list(self.service.pauses.items()):
             member = self.groups.get(group)
             if member is None or not member.leads or not _is_closed(member.store):
-                del self._stops[group]
-                stop.over()
+                del self.service.pauses[group]
+                pause.over()
             else:
-                stop.tick()
+                pause.tick()
 
     # The map.
 
@@ -384,9 +380,9 @@ class ShardNode:
 
     def _owns(self, group: GroupId, move: int, places: Intervals, owned: bool) -> None:
         """A group's state has changed hands, here as at its other members: its leader tells."""
-        stop = self._stops.pop(group, None) if owned else None
-        if stop is not None:
-            stop.over()
+        pause = self.service.pauses.pop(group, None) if owned else None
+        if pause is not None:
+            pause.over()
         member = self.groups.get(group)
         if member is not None and member.leads:
             if not owned:
@@ -396,11 +392,11 @@ class ShardNode:
 
     def _stop_at(self, group: GroupId, places: Intervals, target: GroupId | None) -> None:
         """As a mover's `on_stop`, or they are closed: this node leads the group."""
-        stop = self._stops.get(group)
-        if stop is None or (target is None and stop.passed):
-            stop = self._stops[group] = ShortStop(territory(self._space, places))
+        pause = self.service.pauses.get(group)
+        if pause is None or (target is None and pause.passed):
+            pause = self.service.pauses[group] = ShortStop(territory(self._space, places))
         if target is not None:
-            stop.gone(target)
+            pause.gone(target)
 
     def _end_group(self, group: GroupId) -> None:
         if self._stopped or group not in self._under.log.groups:

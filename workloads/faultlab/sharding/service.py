@@ -15,10 +15,11 @@ from faultlab.runtime.host import Timer
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind, Slot
 
+from .cutover_pause import ShortStop
 from .directory.maps import Maps
 from .groups.member import GroupMember
 from .mitigator.meter import Meter
-from .placement.shard_map import ShardMap
+from .placement.shard_map import GroupId, ShardMap
 from .router.covering import COVERED, CoveredSlot, uncover
 from .router.keys import first_key
 from .router.names import original
@@ -37,6 +38,8 @@ class Service:
         self._maps = maps
         self._timer = timer
         self._meter = meter
+        self.pauses: dict[GroupId, ShortStop] = {}
+        """The cutover pauses of groups that this node leads and that are handing over keys, or just have."""
         self._seen: ShardMap | None = None
         self._book = RuleBook(())
         self._capacity: float | None = None
@@ -57,6 +60,8 @@ class Service:
                 slot.resolve(OLD_MAP, None, None)
             else:
                 member.node.submit(kind, command, slot)
+            return
+        if self.pauses and (pause := self.pauses.get(member.group)) and pause.holds(command, slot):
             return
         if self._maps.current is not self._seen:
             self._follow()
@@ -114,9 +119,9 @@ class Service:
         node = None if current is None else current.nodes.get(self._node)
         self._capacity = None if node is None else node.capacity
         self._book = RuleBook(() if current is None else current.rules)
-        self._look()
+        self._update_fast_path()
 
-    def _look(self) -> None:
+    def _update_fast_path(self) -> None:
         self._at_once = self._capacity is None and not self._waiting and not self._book
 
     def _admit(self, start: Callable[[], None], slot: Slot) -> None:
@@ -152,7 +157,7 @@ class Service:
             # It leaves the queue last: what it may bring about stands behind it.
             start()
             waiting.popleft()
-        self._look()
+        self._update_fast_path()
 
     def _measure(self, member: GroupMember, kind: Kind, command: bytes) -> None:
         """One in many: what it costs does not matter."""

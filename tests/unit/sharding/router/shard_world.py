@@ -138,7 +138,8 @@ class World:
             under = Under(log, self.loop, clock, disk, Wires(self, name), random.Random(f"{seed}/{name}"))
             node = ShardNode(config, name, under, Teller(name, clock, "i"), self._broken)
             self.nodes[name] = node
-            gatherer = Gatherer(name, node.router, node.maps, self.loop, node.service)
+            node.enable_hot_key_rules()
+            gatherer = Gatherer(name, node.router, node.maps, self.loop)
             self.doors[name], self.map_doors[name] = Door(gatherer, dict), MapDoor(gatherer, dict)
             self.loop.call_later(0.04, self._tick, name)
         self.wait(lambda: all(self.is_ready(node) for node in self.nodes.values()), 20)

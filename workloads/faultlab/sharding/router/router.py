@@ -130,7 +130,7 @@ class Router:
         self._seen: ShardMap | None = None
         self._book = RuleBook(())
         self._has_rules = False
-        self.ruled: Callable[[Request], bool] | None = None
+        self.rule_handler: Callable[[Request], bool] | None = None
         """Deals with a request on a key that may have a rule; False where it has none (dispatch.py)."""
         self._readers: dict[GroupId, tuple[str, ...]] = {}
         """By the latest map: who answers reads of groups where that is not the leader alone."""
@@ -262,7 +262,7 @@ class Router:
         elif why.startswith("-NOTLEADER") and group is not None:
             self._leaders.pop(group, None)
         elif why.startswith("-TRYAGAIN") and request.tries == 1:
-            # Refused by the log: who comes now waits where it is known first when to go on (short_stop.py).
+            # Refused by the log: the retry waits at the leader until the cutover ends (cutover_pause.py).
             self._send(request)
             return
         if request.key is not None:
@@ -322,9 +322,9 @@ class Router:
         self._pass_on(leader, request.kind, wrap(request.kind, request.own, group, request.command), request)
 
     def _deal_by_rule(self, request: Request) -> bool:
-        if self.ruled is None or request.key is None or request.command[0] == COVERED:
+        if self.rule_handler is None or request.key is None or request.command[0] == COVERED:
             return False
-        return self.ruled(request)
+        return self.rule_handler(request)
 
     def _pass_on(self, node: str, kind: Kind, data: bytes, slot: Slot) -> None:
         """To another node, with all that goes there in this turn."""

@@ -15,19 +15,17 @@ from faultlab.sharding.placement.space import PLACES, SLOTS, Space
 from faultlab.sharding.router import cluster
 from faultlab.sharding.router.by_keys import ByKeys, Shards, Word
 from faultlab.sharding.router.cross_shard import Wide
-from faultlab.sharding.router.hot_keys.dispatch import Ruled
 from faultlab.sharding.router.router import Router
 from faultlab.sharding.router.scans import listing
 from faultlab.sharding.router.scans.node_keys import NodeKeys
 from faultlab.sharding.router.scans.range_commands import Between
 from faultlab.sharding.router.scans.shard_scan import Answers, Survey, Territories
 from faultlab.sharding.router.topology import Topology
-from faultlab.sharding.service import Service
 
 _decode = msgspec.msgpack.Decoder(list).decode
 _encode = msgspec.msgpack.Encoder().encode
 
-PLEASANTRIES: Final = (b"READONLY", b"READWRITE", b"ASKING")
+CONNECTION_MODES: Final = (b"READONLY", b"READWRITE", b"ASKING")
 """What clients of Redis Cluster say before they ask a node for keys that it does not lead."""
 COUNT_IN_SLOT: Final = b"COUNTKEYSINSLOT"
 """The subcommand of CLUSTER that looks into a slot."""
@@ -36,8 +34,7 @@ COUNT_IN_SLOT: Final = b"COUNTKEYSINSLOT"
 class Gatherer:
     """Of one node."""
 
-    def __init__(self, node: str, router: Router, maps: Maps, timer: Timer, service: Service) -> None:
-        Ruled(router, maps, timer, service)
+    def __init__(self, node: str, router: Router, maps: Maps, timer: Timer) -> None:
         self.topology = Topology(node, router, maps)
         self.node_keys = NodeKeys(self.topology, router, maps, timer)
         self.router = router
@@ -57,7 +54,7 @@ class Gatherer:
             ByKeys(self._shards, kind, op, words_of(args), slot).start()
         elif op == b"CLUSTER":
             self._tell_map(args[1:], slot)
-        elif op in PLEASANTRIES:
+        elif op in CONNECTION_MODES:
             slot.resolve("+OK", None, None)
         else:
             self._between.submit(args, slot)

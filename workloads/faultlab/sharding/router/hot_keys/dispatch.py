@@ -18,13 +18,11 @@ class Ruled:
     """Of one node."""
 
     def __init__(self, router: Router, maps: Maps, timer: Timer, service: Service) -> None:
-        """From now on the router asks here first."""
         self._router = router
         self._maps = maps
         self._service = service
         self._cache = Cache(timer.time)
         self._counters = Counters(Shards(router, maps, timer.time))
-        router.ruled = self.take
 
     def take(self, request: Request) -> bool:
         """Deals with a request on one key; False where there is no rule for that."""
