@@ -2,14 +2,14 @@
 
 import "./style.css";
 import "./locust.css";
-import { ByMember } from "./by-member.ts";
-import type { Change } from "./contract.ts";
-import { el, say, set, show } from "./dom.ts";
-import { History } from "./history.ts";
-import { Player } from "./player.ts";
-import { Story } from "./story.ts";
-import { Timeline } from "./timeline.ts";
-import { count, moment } from "./words.ts";
+import { ByMember } from "./timeline/by-member.ts";
+import type { Change } from "./model/contract.ts";
+import { el, say, set, show } from "./ui/dom.ts";
+import { History } from "./model/history.ts";
+import { Player } from "./model/player.ts";
+import { Story } from "./views/story.ts";
+import { Timeline } from "./timeline/timeline.ts";
+import { count, moment } from "./model/words.ts";
 
 /** workloads/faultlab/contract/load_timeline.py explains both. */
 interface ErrorCount {

@@ -1,19 +1,19 @@
 /** The lab's page: it follows the stream, or with `?run=UID` plays a past run, in one and the same view. */
 
 import "./style.css";
-import { compare } from "./compare.ts";
-import { TICK_MS } from "./contract.ts";
-import type { Change } from "./contract.ts";
-import { Deeds } from "./deeds.ts";
-import { el, say, set, show } from "./dom.ts";
-import { ALL_S, clockAheadMs, follow, proofs, replay } from "./feed.ts";
-import { Scope } from "./namespaces.ts";
-import { Panel } from "./panel.ts";
-import { showPast } from "./past.ts";
-import { Proofs } from "./proofs.ts";
-import type { Chosen } from "./topology.ts";
-import { FRESH_MS, View } from "./view.ts";
-import { moment } from "./words.ts";
+import { compare } from "./views/compare.ts";
+import { TICK_MS } from "./model/contract.ts";
+import type { Change } from "./model/contract.ts";
+import { Actions } from "./views/actions.ts";
+import { el, say, set, show } from "./ui/dom.ts";
+import { ALL_S, clockAheadMs, follow, proofs, replay } from "./model/feed.ts";
+import { Scope } from "./model/namespaces.ts";
+import { Panel } from "./ui/panel.ts";
+import { showPast } from "./views/past-runs.ts";
+import { Proofs } from "./views/proofs.ts";
+import type { Chosen } from "./topology/topology.ts";
+import { FRESH_MS, View } from "./views/view.ts";
+import { moment } from "./model/words.ts";
 
 /** For the older past to come. */
 const PATIENCE_MS = 5000;
@@ -34,7 +34,7 @@ class Page {
   readonly #panel = new Panel();
   readonly #scope = new Scope(new URLSearchParams(location.search).get("namespace") || undefined);
   readonly #namespaces = el("select", { "aria-label": "Namespace", hidden: true });
-  readonly #deeds = new Deeds(this.#panel, () => this.#view.history.latest, this.#scope.only);
+  readonly #actions = new Actions(this.#panel, () => this.#view.history.latest, this.#scope.only);
   readonly #view: View;
   readonly #proofs: Proofs;
   readonly #empty = el("section", { class: "card empty", hidden: true });
@@ -53,7 +53,7 @@ class Page {
     view.drawn = (state) => {
       this.#empty.hidden = !!run || !this.#connected || state.systems.size > 0;
       this.#proofs.update();
-      this.#deeds.update(state);
+      this.#actions.update(state);
       if (!run) this.#offerNamespaces();
       if (this.#connected) this.#sayWhen();
     };
@@ -69,7 +69,7 @@ class Page {
     );
     document.body.append(
       el("header", { class: "top" }, el("h1", {}, "Faultlab"), this.#link, this.#namespaces,
-        run ? null : this.#deeds.root,
+        run ? null : this.#actions.root,
         el("nav", {}, run && el("a", { href: "./" }, "Back to live"),
           el("button", { type: "button", click: () => void showPast(this.#panel, this.#scope.only) }, "Past runs"))),
       el("main", {}, el("div", { class: "stage" }, view.systems, this.#empty), timeline.root, this.#proofs.root,
@@ -81,7 +81,7 @@ class Page {
     this.#view.start();
     if (!this.run) {
       say(this.#link, "Connecting");
-      void this.#deeds.load();
+      void this.#actions.load();
       void clockAheadMs().then((ms) => (this.#aheadMs = ms));
       this.#follow();
       this.#view.timeline.older = () => this.#older();
@@ -150,7 +150,7 @@ class Page {
 
   #choose(chosen: Chosen): void {
     if (this.run) return;
-    this.#deeds.choose(chosen, this.#view.history.latest.systems.get(chosen.system));
+    this.#actions.choose(chosen, this.#view.history.latest.systems.get(chosen.system));
   }
 }
 

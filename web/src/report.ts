@@ -2,13 +2,13 @@
 
 import "./style.css";
 import "./report.css";
-import { pair } from "./compare.ts";
-import type { Change, Proof } from "./contract.ts";
-import { el, set } from "./dom.ts";
-import { showHeat } from "./heat.ts";
-import { ended } from "./lanes.ts";
-import { drawProof } from "./proof.ts";
-import { View } from "./view.ts";
+import { pair } from "./views/compare.ts";
+import type { Change, Proof } from "./model/contract.ts";
+import { el, set } from "./ui/dom.ts";
+import { showHeat } from "./views/heat.ts";
+import { ended } from "./timeline/lanes.ts";
+import { drawProof } from "./views/proof.ts";
+import { View } from "./views/view.ts";
 
 interface Recording {
   changes: Change[];

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { anchors, moved } from "../node_modules/.tried/align.js";
-import { History } from "../node_modules/.tried/history.js";
+import { anchors, moved } from "../node_modules/.tried/model/align.js";
+import { History } from "../node_modules/.tried/model/history.js";
 
 const file = new URL("../../tests/unit/operator_http/observatory-example.json", import.meta.url);
 const { changes } = JSON.parse(readFileSync(file, "utf8"));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { strikes, tell } from "../node_modules/.tried/faults.js";
+import { strikes, tell } from "../node_modules/.tried/model/faults.js";
 
 const edges = (...pairs) => pairs.map(([source, target]) => ({ source, target }));
 const system = { members: ["a", "b", "c"].map((name) => ({ name })) };

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { History, laneKey } from "../node_modules/.tried/history.js";
-import { apply, clashes, EMPTY, standing } from "../node_modules/.tried/state.js";
+import { History, laneKey } from "../node_modules/.tried/model/history.js";
+import { apply, clashes, EMPTY, standing } from "../node_modules/.tried/model/state.js";
 
 const file = new URL("../../tests/unit/operator_http/observatory-example.json", import.meta.url);
 const { changes } = JSON.parse(readFileSync(file, "utf8"));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Lag } from "../node_modules/.tried/lag.js";
+import { Lag } from "../node_modules/.tried/model/lag.js";
 
 const system = { id: "s", leader: "a", members: [{ name: "a" }, { name: "b" }, { name: "c" }] };
 const state = (a, b, c) => ({ logs: new Map([["s", { a: { last: a }, b: { last: b }, c: { applied: c } }]]) });

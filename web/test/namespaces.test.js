@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Scope } from "../node_modules/.tried/namespaces.js";
+import { Scope } from "../node_modules/.tried/model/namespaces.js";
 
 const systems = ["a", "b"].map((namespace) => ({ type: "system", id: `RaftCluster/${namespace}/demo` }));
 

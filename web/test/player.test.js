@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Player } from "../node_modules/.tried/player.js";
+import { Player } from "../node_modules/.tried/model/player.js";
 
 test("live it stays at the newest moment, until somebody looks back", () => {
   const player = new Player(true);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { plan, rows, troubled } from "../node_modules/.tried/ring.js";
+import { plan, rows, troubled } from "../node_modules/.tried/model/ring.js";
 
 test("members stand inside the picture and apart from each other, from a phone to a wall", () => {
   for (const width of [320, 600, 1400]) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { leadership } from "../node_modules/.tried/state.js";
-import { moment } from "../node_modules/.tried/words.js";
+import { leadership } from "../node_modules/.tried/model/state.js";
+import { moment } from "../node_modules/.tried/model/words.js";
 
 test("a replay writes times as the run's sentences do", () => {
   assert.deepEqual([14_060, 700, 990].map((ms) => moment(ms, 1000, 1)), ["13.1 s", "-0.3 s", "0.0 s"]);

@@ -11,7 +11,7 @@ MAX_LENGTH = 60
 
 
 def evidence(found: Any) -> str:
-    """A check's evidence as tables; empty without any. `web/src/proof.ts` draws the same."""
+    """A check's evidence as tables; empty without any. `web/src/views/proof.ts` draws the same."""
     if not isinstance(found, Mapping):
         return ""
     parts = []

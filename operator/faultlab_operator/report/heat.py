@@ -158,7 +158,7 @@ def _told(marks: Sequence[HeatMark], frame: Frame) -> str:
 
 
 def _values(heat: HeatMap, places: dict[str, float], frame: Frame) -> str:
-    """Encodes the cell values for `web/src/heat.ts`."""
+    """Encodes the cell values for `web/src/views/heat.ts`."""
     rows = [[row.name, places[row.name], row.values] for row in heat.rows]
     said = {
         "start": heat.start_ns / NS_PER_S,

@@ -1,9 +1,9 @@
 /** The card that says why checks of the run failed, once it is over. */
 
-import type { Proof, Run } from "./contract.ts";
-import { el } from "./dom.ts";
+import type { Proof, Run } from "../model/contract.ts";
+import { el } from "../ui/dom.ts";
 import { drawProof } from "./proof.ts";
-import { currentRun } from "./state.ts";
+import { currentRun } from "../model/state.ts";
 import type { View } from "./view.ts";
 
 /** A scenario may also expect that something goes wrong, and pass for it. */

@@ -1,7 +1,7 @@
 /** The value under the pointer in a report's heat map. */
 
-import { el } from "./dom.ts";
-import { count } from "./words.ts";
+import { el } from "../ui/dom.ts";
+import { count } from "../model/words.ts";
 
 /** As `faultlab_operator/report/heat.py` writes it. */
 interface Heat {

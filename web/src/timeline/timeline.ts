@@ -2,19 +2,19 @@
 
 import { Chart, latency, throughput } from "./charts.ts";
 import type { Band } from "./charts.ts";
-import { whenColoursChange } from "./colours.ts";
-import { TICK_MS } from "./contract.ts";
-import type { Fault, System } from "./contract.ts";
-import { tell } from "./faults.ts";
-import { el, rem, say, set, show } from "./dom.ts";
-import { laneKey } from "./history.ts";
-import type { History } from "./history.ts";
+import { whenColoursChange } from "../ui/colours.ts";
+import { TICK_MS } from "../model/contract.ts";
+import type { Fault, System } from "../model/contract.ts";
+import { tell } from "../model/faults.ts";
+import { el, rem, say, set, show } from "../ui/dom.ts";
+import { laneKey } from "../model/history.ts";
+import type { History } from "../model/history.ts";
 import { drawLanes, ended, heightOf } from "./lanes.ts";
 import type { Lane, Rows } from "./lanes.ts";
-import { located, spansNamespaces } from "./namespaces.ts";
-import type { Player } from "./player.ts";
-import { currentRun, hasTerms, isSharded, leadership } from "./state.ts";
-import { count, moment } from "./words.ts";
+import { located, spansNamespaces } from "../model/namespaces.ts";
+import type { Player } from "../model/player.ts";
+import { currentRun, hasTerms, isSharded, leadership } from "../model/state.ts";
+import { count, moment } from "../model/words.ts";
 
 const SPEEDS = [0.1, 0.25, 0.5, 1, 2, 5, 10];
 /** More points than this cannot be told apart. */

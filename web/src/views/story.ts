@@ -1,11 +1,11 @@
 /** The run in words (phase, what it expects, verdict), and what happened lately. */
 
-import type { Mark, Run } from "./contract.ts";
-import { el, set, show } from "./dom.ts";
-import { located } from "./namespaces.ts";
-import { currentRun } from "./state.ts";
-import type { State } from "./state.ts";
-import { moment, plain, span } from "./words.ts";
+import type { Mark, Run } from "../model/contract.ts";
+import { el, set, show } from "../ui/dom.ts";
+import { located } from "../model/namespaces.ts";
+import { currentRun } from "../model/state.ts";
+import type { State } from "../model/state.ts";
+import { moment, plain, span } from "../model/words.ts";
 
 const LINES = 40;
 const SIGNS = { pass: "✓", fail: "✗", unknown: "?" } as const;

@@ -1,12 +1,12 @@
 /** Two past runs on one page: their pictures side by side, their timelines one above the other on one axis. */
 
-import { anchors, moved } from "./align.ts";
-import type { Change, Difference } from "./contract.ts";
-import { el } from "./dom.ts";
-import { differences, replay, summary } from "./feed.ts";
-import type { PastRun } from "./feed.ts";
+import { anchors, moved } from "../model/align.ts";
+import type { Change, Difference } from "../model/contract.ts";
+import { el } from "../ui/dom.ts";
+import { differences, replay, summary } from "../model/feed.ts";
+import type { PastRun } from "../model/feed.ts";
 import { View } from "./view.ts";
-import { count, span } from "./words.ts";
+import { count, span } from "../model/words.ts";
 
 /** Two runs with more settings of their own are of different things. */
 const MOST = 12;

@@ -2,9 +2,9 @@
 
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
-import { colours } from "./colours.ts";
-import type { Rates } from "./history.ts";
-import { count } from "./words.ts";
+import { colours } from "../ui/colours.ts";
+import type { Rates } from "../model/history.ts";
+import { count } from "../model/words.ts";
 
 /** A stretch of time to shade. */
 export type Band = readonly [fromMs: number, toMs: number];

@@ -1,8 +1,8 @@
 /** Why a check failed, drawn: a bar for each guilty operation, and over them what the key could hold by then. */
 
-import type { Guilty, Proof } from "./contract.ts";
-import { el, svg } from "./dom.ts";
-import { moment, span } from "./words.ts";
+import type { Guilty, Proof } from "../model/contract.ts";
+import { el, svg } from "../ui/dom.ts";
+import { moment, span } from "../model/words.ts";
 
 /** In units of 1/16 rem, as all pictures. */
 const STEP = 84;

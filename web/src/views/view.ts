@@ -1,16 +1,16 @@
 /** What was taken in, drawn at the player's moment: the live lab, a replay, or a run within its report. */
 
-import { SystemCard } from "./card.ts";
-import type { Change } from "./contract.ts";
-import { el, set } from "./dom.ts";
-import { History } from "./history.ts";
-import { spansNamespaces } from "./namespaces.ts";
-import { Player } from "./player.ts";
-import { currentRun } from "./state.ts";
-import type { State } from "./state.ts";
+import { SystemCard } from "../topology/card.ts";
+import type { Change } from "../model/contract.ts";
+import { el, set } from "../ui/dom.ts";
+import { History } from "../model/history.ts";
+import { spansNamespaces } from "../model/namespaces.ts";
+import { Player } from "../model/player.ts";
+import { currentRun } from "../model/state.ts";
+import type { State } from "../model/state.ts";
 import { Story } from "./story.ts";
-import { Timeline } from "./timeline.ts";
-import type { Chosen } from "./topology.ts";
+import { Timeline } from "../timeline/timeline.ts";
+import type { Chosen } from "../topology/topology.ts";
 
 /** How old a change may be to be shown as it happens. */
 export const FRESH_MS = 1500;

@@ -206,7 +206,7 @@ export interface Lab {
 
 export type Change = Lab | System | Load | Fault | Run | Spread | Holds | Tick | Mark | Gone;
 
-export interface Deed {
+export interface Action {
   name: string;
   title: string;
   on: "lab" | "scenario" | "member" | "edge" | "key";

@@ -1,8 +1,8 @@
 /** The runs that were, each to be played again, or two of them to be compared. */
 
-import { el } from "./dom.ts";
-import { pastRuns } from "./feed.ts";
-import type { Panel } from "./panel.ts";
+import { el } from "../ui/dom.ts";
+import { pastRuns } from "../model/feed.ts";
+import type { Panel } from "../ui/panel.ts";
 
 const MOST = 50;
 

@@ -1,12 +1,12 @@
 /** The upper half of the time axis: phases of runs, faults as bands, and a lane for each member. */
 
-import { holderName } from "./clashes.ts";
-import type { Overlap } from "./clashes.ts";
-import { colours } from "./colours.ts";
-import type { Fault, Mark, PhaseSpan } from "./contract.ts";
-import { isCandidate } from "./history.ts";
-import type { Span } from "./history.ts";
-import { plain } from "./words.ts";
+import { holderName } from "../model/clashes.ts";
+import type { Overlap } from "../model/clashes.ts";
+import { colours } from "../ui/colours.ts";
+import type { Fault, Mark, PhaseSpan } from "../model/contract.ts";
+import { isCandidate } from "../model/history.ts";
+import type { Span } from "../model/history.ts";
+import { plain } from "../model/words.ts";
 
 export interface Lane {
   /** As it is written at the left. */

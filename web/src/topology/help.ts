@@ -1,10 +1,10 @@
 /** What a system's picture shows, for somebody who has never heard of any of this. */
 
-import type { System } from "./contract.ts";
-import { el, show } from "./dom.ts";
-import { isLeader } from "./history.ts";
-import { hasTerms, isSharded } from "./state.ts";
-import type { State } from "./state.ts";
+import type { System } from "../model/contract.ts";
+import { el, show } from "../ui/dom.ts";
+import { isLeader } from "../model/history.ts";
+import { hasTerms, isSharded } from "../model/state.ts";
+import type { State } from "../model/state.ts";
 
 const TOPICS = {
   leader: [

@@ -1,13 +1,13 @@
 /** What can be done from the page. The lab says what there is, and answers each order with its YAML. */
 
-import type { Answer, Deed, Done, Order, System } from "./contract.ts";
-import { el, say } from "./dom.ts";
-import { tell as describe } from "./faults.ts";
-import { located } from "./namespaces.ts";
-import type { Panel } from "./panel.ts";
-import type { State } from "./state.ts";
-import type { Chosen } from "./topology.ts";
-import { span } from "./words.ts";
+import type { Answer, Action, Done, Order, System } from "../model/contract.ts";
+import { el, say } from "../ui/dom.ts";
+import { tell as describe } from "../model/faults.ts";
+import { located } from "../model/namespaces.ts";
+import type { Panel } from "../ui/panel.ts";
+import type { State } from "../model/state.ts";
+import type { Chosen } from "../topology/topology.ts";
+import { span } from "../model/words.ts";
 
 const KEY = "faultlab-token";
 /** The scenario to begin with. */
@@ -29,10 +29,10 @@ const AFTER = {
   over: "The fault is over", refused: "The fault was refused",
 };
 
-export class Deeds {
+export class Actions {
   readonly root = el("div", { class: "tools" });
   readonly #token = token();
-  #deeds: Deed[] = [];
+  #actions: Action[] = [];
   #form: Form | undefined;
 
   /** `now`: what the page shows of the lab at present. `namespace`: the only one shown, if so. */
@@ -42,17 +42,17 @@ export class Deeds {
   async load(): Promise<void> {
     const answer = await fetch("v1/lab/deeds").catch(() => undefined);
     if (!answer?.ok) return;
-    this.#deeds = ((await answer.json()) as { deeds?: Deed[] }).deeds ?? [];
-    const open = (deed: Deed) => (): void => this.#open(deed.title, (form) =>
+    this.#actions = ((await answer.json()) as { deeds?: Action[] }).deeds ?? [];
+    const open = (deed: Action) => (): void => this.#open(deed.title, (form) =>
       deed.name === "heal" ? this.#heal(deed, form) : [form.choice(deed), form.button(deed, { namespace: this.namespace })]);
     this.root.replaceChildren(
-      ...this.#deeds.filter((deed) => deed.on === "scenario" || deed.on === "lab").map((deed) =>
+      ...this.#actions.filter((deed) => deed.on === "scenario" || deed.on === "lab").map((deed) =>
         el("button", { type: "button", click: open(deed) }, deed.title)),
     );
   }
 
   /** Lists the faults and heals exactly those, not one that somebody else creates meanwhile. */
-  #heal(deed: Deed, form: Form): Node[] {
+  #heal(deed: Action, form: Form): Node[] {
     const { faults, systems } = this.now();
     const active = [...faults.values()].filter(({ phase = "waiting" }) => phase === "standing" || phase === "waiting");
     if (!active.length) return [el("p", {}, `No fault is active${this.namespace ? ` in ${this.namespace}` : ""}.`)];
@@ -65,7 +65,7 @@ export class Deeds {
   /** A member, or what lies between two. */
   choose({ system, member, source, target }: Chosen, of: System | undefined): void {
     const others = (of?.members ?? []).map((one) => one.name);
-    const on = (what: Deed["on"]): Deed[] => this.#deeds.filter((deed) => deed.on === what);
+    const on = (what: Action["on"]): Action[] => this.#actions.filter((deed) => deed.on === what);
     if (source && target) {
       this.#open(located(`${source} – ${target}`, system, true), (form) => [
         form.seconds(),
@@ -129,7 +129,7 @@ class Form {
     return el("label", {}, "For ", select);
   }
 
-  choice(deed: Deed): HTMLElement | false {
+  choice(deed: Action): HTMLElement | false {
     if (deed.on !== "scenario") return false;
     const select = el("select", {}, ...(deed.choices ?? []).map((one) => el("option", { value: one }, one)));
     const about = el("p", { class: "about", role: "status" });
@@ -144,7 +144,7 @@ class Form {
   }
 
   /** What a client of this member would see. */
-  keys(deeds: readonly Deed[], order: Partial<Order>): HTMLElement {
+  keys(deeds: readonly Action[], order: Partial<Order>): HTMLElement {
     const field = (label: string, value: string): HTMLInputElement =>
       el("input", { type: "text", "aria-label": label, placeholder: label, value, autocomplete: "off", spellcheck: "false", maxlength: 4000 });
     const [key, value] = [field("Key", "greeting"), field("Value", "hello")];
@@ -155,7 +155,7 @@ class Form {
       }));
   }
 
-  button(deed: Deed, order: Partial<Order> | (() => Partial<Order>), title = deed.title): HTMLElement {
+  button(deed: Action, order: Partial<Order> | (() => Partial<Order>), title = deed.title): HTMLElement {
     const act = (): void => void this.#send({ ...(typeof order === "function" ? order() : order), deed: deed.name });
     return el("button", { type: "button", class: "deed", disabled: !this.token, click: act }, title);
   }

@@ -1,13 +1,13 @@
 /** A load's operations by member: a lane for each, all to one scale, on the time axis of the timeline above. */
 
-import { colours } from "./colours.ts";
-import { TICK_MS } from "./contract.ts";
-import { el, rem, set } from "./dom.ts";
-import type { History, Rates } from "./history.ts";
+import { colours } from "../ui/colours.ts";
+import { TICK_MS } from "../model/contract.ts";
+import { el, rem, set } from "../ui/dom.ts";
+import type { History, Rates } from "../model/history.ts";
 import { ended } from "./lanes.ts";
-import type { Player } from "./player.ts";
+import type { Player } from "../model/player.ts";
 import { gutterOf, LATE_MS } from "./timeline.ts";
-import { count } from "./words.ts";
+import { count } from "../model/words.ts";
 
 const POINTS = 350;
 /** The rates beside the names are those of so much time before the cursor. */

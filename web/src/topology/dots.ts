@@ -1,7 +1,7 @@
 /** Messages on their way, as dots: samples, never all. */
 
-import { svg } from "./dom.ts";
-import type { Point } from "./ring.ts";
+import { svg } from "../ui/dom.ts";
+import type { Point } from "../model/ring.ts";
 
 interface Dot {
   shape: SVGCircleElement;

@@ -1,8 +1,8 @@
 /** How a sharded system bears its load: a row for each node, a cell for each shard that it leads. */
 
-import type { Move, Spread } from "./contract.ts";
-import { el, show } from "./dom.ts";
-import { count } from "./words.ts";
+import type { Move, Spread } from "../model/contract.ts";
+import { el, show } from "../ui/dom.ts";
+import { count } from "../model/words.ts";
 
 const WORDS: Record<string, string> = { move: "moves to", split: "splits into", merge: "merges into" };
 

@@ -1,17 +1,17 @@
 /** One system as a picture: who leads, who hears whom, what was done to whom. */
 
-import type { Change, Fault, Hold, Load, LogEnds, Member, System } from "./contract.ts";
+import type { Change, Fault, Hold, Load, LogEnds, Member, System } from "../model/contract.ts";
 import { Dots } from "./dots.ts";
-import { rem, say, set, svg } from "./dom.ts";
-import { strikes } from "./faults.ts";
-import { isCandidate, isLeader } from "./history.ts";
-import { end, Lag } from "./lag.ts";
-import { namespaceOf } from "./namespaces.ts";
-import { plan, rows, towards, troubled, way } from "./ring.ts";
-import type { Plan, Point } from "./ring.ts";
-import { clashes, isSharded, standing } from "./state.ts";
-import type { State } from "./state.ts";
-import { count, plain } from "./words.ts";
+import { rem, say, set, svg } from "../ui/dom.ts";
+import { strikes } from "../model/faults.ts";
+import { isCandidate, isLeader } from "../model/history.ts";
+import { end, Lag } from "../model/lag.ts";
+import { namespaceOf } from "../model/namespaces.ts";
+import { plan, rows, towards, troubled, way } from "../model/ring.ts";
+import type { Plan, Point } from "../model/ring.ts";
+import { clashes, isSharded, standing } from "../model/state.ts";
+import type { State } from "../model/state.ts";
+import { count, plain } from "../model/words.ts";
 
 export interface Chosen {
   system: string;

@@ -1,16 +1,16 @@
 /** One system: its picture with who leads, the faults that stand, and how it bears its load. */
 
-import { el, say, set, show } from "./dom.ts";
-import { tell } from "./faults.ts";
-import { isLeader } from "./history.ts";
+import { el, say, set, show } from "../ui/dom.ts";
+import { tell } from "../model/faults.ts";
+import { isLeader } from "../model/history.ts";
 import { Help } from "./help.ts";
-import { namespaceOf } from "./namespaces.ts";
+import { namespaceOf } from "../model/namespaces.ts";
 import { drawSpread } from "./spread.ts";
-import { clashes, hasTerms, isSharded, leadership, standing } from "./state.ts";
-import type { State } from "./state.ts";
+import { clashes, hasTerms, isSharded, leadership, standing } from "../model/state.ts";
+import type { State } from "../model/state.ts";
 import { Topology } from "./topology.ts";
 import type { Chosen } from "./topology.ts";
-import { span } from "./words.ts";
+import { span } from "../model/words.ts";
 
 export class SystemCard {
   readonly root: HTMLElement;
