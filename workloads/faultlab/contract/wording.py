@@ -40,8 +40,10 @@ def worded(event: MemberEvent) -> MemberEvent:
     """The event with a message and a weight: its own, if it has any."""
     if event.message:
         return event
-    said = f"{event.member} {_WORDS.get(event.type, event.type).format_map(msgspec.structs.asdict(event))}"
-    message = f"{said} ({event.detail})" if event.detail else said
+    sentence = (
+        f"{event.member} {_WORDS.get(event.type, event.type).format_map(msgspec.structs.asdict(event))}"
+    )
+    message = f"{sentence} ({event.detail})" if event.detail else sentence
     return msgspec.structs.replace(event, message=message, weight=_WEIGHTS.get(event.type, "news"))
 
 

@@ -202,8 +202,8 @@ class Guard(Part[Nothing]):
         for name, met in list(section.overlaps.items()):
             if name not in holders or not any(other in holders for other in met):
                 del section.overlaps[name]
-                said = f"sees that {name} and {met[-1]} no longer both hold {lock}"
-                self.tell(OVERLAP_ENDED, said, detail=f"{lock} {name} {met[-1]}", weight="detail")
+                sentence = f"sees that {name} and {met[-1]} no longer both hold {lock}"
+                self.tell(OVERLAP_ENDED, sentence, detail=f"{lock} {name} {met[-1]}", weight="detail")
 
     def _report(self, event: str, message: str, evidence: Evidence) -> None:
         """The evidence is a separate event because programs split the first one's detail into fixed parts."""

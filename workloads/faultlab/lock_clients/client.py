@@ -15,7 +15,7 @@ import msgspec
 
 from faultlab.contract.locks import CONTENTS, LOST, WAIT, LockersConfig, Verdicts
 from faultlab.lock_clients.record import Recorder
-from faultlab.lock_clients.time_slots import Turns
+from faultlab.lock_clients.time_slots import TimeSlots
 from faultlab.locks import Busy, Hold, Locker, LockError, Lost
 from faultlab.locks.lease_renewal import KeptHold
 from faultlab.locks.servers import Servers
@@ -24,7 +24,7 @@ MARK: Final = getattr(signal, "SIGWINCH", None)
 """Its default is to be ignored, by the process that raises it as by all others."""
 WAIT_S: Final = 1.0
 """How long one attempt to have the lock may take, before the client looks whether it is to stop."""
-LOOK_S: Final = 0.05
+POLL_S: Final = 0.05
 """Between two looks of who works, whether it is to stop."""
 GUARD_TIMEOUT_S: Final = 30.0
 """A write that was sent is waited for: it may come late, and that is what one wants to see."""
@@ -53,7 +53,7 @@ class Client:
         self._lease_s = config.lease_ms / 1000
         # Who gives up loses its place in the queue: each waits for as long as all take in turn, twice over.
         self._wait_s = min(8 * WAIT_S, max(WAIT_S, 2 * config.clients * (config.work_ms + 10) / 1000))
-        self._turns = Turns(config.steps, config.step_ms / 1000, config.turn, config.locks)
+        self._turns = TimeSlots(config.steps, config.step_ms / 1000, config.turn, config.locks)
         self._make = make
         self._guard = guard(GUARD_TIMEOUT_S)
         self._news = guard(self._lease_s / 10)
@@ -138,7 +138,7 @@ class Client:
         self.hold = hold
         over = threading.Event()
         token = "" if hold.token is None else str(hold.token)
-        self._tell("enter", "ENTER", token, self._until_ms(hold))
+        self._notify_guard("enter", "ENTER", token, self._until_ms(hold))
         if self._config.extend:
             name = self._name
 
@@ -170,7 +170,7 @@ class Client:
         """Works, as long as it may."""
         until = time.monotonic() + self._config.work_ms / 1000
         while not self._stopping.is_set() and (left_s := until - time.monotonic()) > 0:
-            if over.wait(min(left_s, LOOK_S)):
+            if over.wait(min(left_s, POLL_S)):
                 return
 
     def _write(self, valid_until: Callable[[], float], over: threading.Event) -> None:
@@ -179,9 +179,9 @@ class Client:
             return
         if MARK is not None:
             signal.pthread_kill(threading.get_ident(), MARK)
-        self._tell("guarded", "WRITE", self._name)
+        self._notify_guard("guarded", "WRITE", self._name)
 
-    def _tell(self, f: str, command: str, *args: str | int) -> None:
+    def _notify_guard(self, f: str, command: str, *args: str | int) -> None:
         """Tells the guard of the present hold, and records it."""
         attempt = self._recorder.begin(self.number, f, self._name)
         (answer,) = self._guard.ask(command, self._config.backend, self._name, *args)

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from faultlab.contract.locks import ARRIVING, LEAVING
 
 
-class Turns(NamedTuple):
+class TimeSlots(NamedTuple):
     """Of one lock."""
 
     steps: tuple[int, ...]

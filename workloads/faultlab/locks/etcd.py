@@ -186,8 +186,8 @@ class EtcdLock:
             left_s = deadline - time.monotonic()
             if left_s <= 0:
                 raise Busy(f"{name} is held by somebody else")
-            heard = self._await(before, min(left_s, LOOKS_AFTER * lease.ttl_s), lease)
-            if not heard and time.monotonic() >= deadline:  # a crowd that gives up asks nothing more
+            notified = self._await(before, min(left_s, LOOKS_AFTER * lease.ttl_s), lease)
+            if not notified and time.monotonic() >= deadline:  # a crowd that gives up asks nothing more
                 raise Busy(f"{name} is held by somebody else")
             self.looks += 1
             valid_until = self._ask(lambda client: _kept(client, lease))
@@ -250,9 +250,9 @@ class EtcdLock:
             left_s = max(0.0, until - time.monotonic())
             return client.await_change(**before, wait_s=left_s, lease=lease.id, every_s=lease.ttl_s / 3)
 
-        heard = self._ask(wait)
+        notified = self._ask(wait)
         self._patience_s = patience_s  # the time was not the member's
-        return heard
+        return notified
 
     def _ask(self, question: Callable[[EtcdClient], ResultT], members: int | None = None) -> ResultT:
         """Asks the member that answered last, then others, so many in all. Raises Lost where there is no such

@@ -44,7 +44,7 @@ class KeptHold:
         self._until = time.monotonic() + at_most_s
         self._on_extended = on_extended
         self._done = threading.Event()
-        self._telling = threading.Lock()
+        self._notifying = threading.Lock()
         self._threads = [
             threading.Thread(target=each, name=f"lock {hold.name}", daemon=True)
             for each in (self._keep, self._watch)
@@ -71,7 +71,7 @@ class KeptHold:
                 self._on_extended(self.hold)
                 pause_s = self._lease_s / EXTENSIONS
             except Lost as error:
-                self._tell(str(error))
+                self._notify(str(error))
             except Unsure:
                 pause_s = RETRY_S
 
@@ -83,12 +83,12 @@ class KeptHold:
             if self._done.wait(max(0.0, min(ends_at, self._until) - time.monotonic())):
                 return
             if time.monotonic() >= self._until:
-                self._tell(f"{name} was held for {self._at_most_s:g} s, which is the limit")
+                self._notify(f"{name} was held for {self._at_most_s:g} s, which is the limit")
             elif time.monotonic() >= self.hold.valid_until - self._notice_s:
-                self._tell(f"{name} could not be renewed before its lease of {self._lease_s:g} s expired")
+                self._notify(f"{name} could not be renewed before its lease of {self._lease_s:g} s expired")
 
-    def _tell(self, why: str) -> None:
-        with self._telling:
+    def _notify(self, why: str) -> None:
+        with self._notifying:
             if not self._done.is_set():
                 self._done.set()
                 self._on_lost(why)

@@ -84,7 +84,7 @@ class RaftLock:
                 self.looks += 1
                 began, doubt = time.monotonic(), None
                 try:
-                    token = self._look(place)
+                    token = self._poll(place)
                     if token is not None:
                         held, self._turn_s = True, place.turn_s
                         return Hold(name, place.secret, began + lease_s, token)
@@ -143,7 +143,7 @@ class RaftLock:
     ) -> None:
         self.close()
 
-    def _look(self, place: "_Place") -> int | None:
+    def _poll(self, place: "_Place") -> int | None:
         """The token, if the lock is ours now. Who waits reads only, but for what keeps its place."""
         asked: list[str] = []
         place.blocked = False

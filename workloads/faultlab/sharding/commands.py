@@ -1,8 +1,8 @@
 """What clients may send to a store in shards: the commands on keys of a RaftCluster, and some of its own.
 
 Without transactions and sessions, which would rest on the log of one shard, while keys pass from one to
-another. What concerns one key is prepared as in a RaftCluster; what may concern several shards is `Wide`, and
-goes to router/scatter_gather.py.
+another. What concerns one key is prepared as in a RaftCluster; what may concern several shards is
+`CrossShardCommand`, and goes to router/scatter_gather.py.
 """
 
 from collections.abc import Callable, Mapping
@@ -24,9 +24,9 @@ from faultlab.raft.kv.data.instruction import (
 )
 from faultlab.runtime.resp.encoder import error_line
 from faultlab.runtime.resp.handler import CommandSpec, Kind
-from faultlab.sharding.router.cross_shard import Wide
+from faultlab.sharding.router.cross_shard import CrossShardCommand
 from faultlab.sharding.router.scans.ranges import END, start_of
-from faultlab.sharding.router.scatter_gather import COUNT_IN_SLOT, PLEASANTRIES
+from faultlab.sharding.router.scatter_gather import CONNECTION_MODES, COUNT_IN_SLOT
 
 from .placement.space import SLOTS
 from .router.cluster import SUBCOMMANDS
@@ -45,16 +45,16 @@ def prepare(spec: CommandSpec, args: list[bytes], _user: str = "") -> Prepared:
 
 def confine(command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
     """A command whose answer names keys, for somebody who may read those with these prefixes alone."""
-    return Wide(raft.confine(command, prefixes))
+    return CrossShardCommand(raft.confine(command, prefixes))
 
 
-def _wide(prepare_it: _Prepare, alone: int = 0) -> _Prepare:
+def _cross_shard(prepare_it: _Prepare, alone: int = 0) -> _Prepare:
     """With `alone` words the command is on one key."""
 
     def run(args: list[bytes]) -> Prepared:
         count = len(args)
         command = prepare_it(args)
-        return command if count == alone or isinstance(command, str) else Wide(command)
+        return command if count == alone or isinstance(command, str) else CrossShardCommand(command)
 
     return run
 
@@ -81,7 +81,7 @@ def _prepare_range(args: list[bytes]) -> Prepared:
                 start = max(start, begin)
             case _:
                 return SYNTAX_ERROR
-    return _between(b"RANGE", start, end, limit, values, stats)
+    return _range_commands(b"RANGE", start, end, limit, values, stats)
 
 
 def _prepare_numbers(args: list[bytes]) -> Prepared:
@@ -93,7 +93,7 @@ def _prepare_numbers(args: list[bytes]) -> Prepared:
     if len(bounds) not in (0, 2):
         return SYNTAX_ERROR
     start, end = bounds or (b"", b"")
-    return _between(name.upper(), start, end, 0, False, stats)
+    return _range_commands(name.upper(), start, end, 0, False, stats)
 
 
 def _prepare_cluster(args: list[bytes]) -> Prepared:
@@ -103,21 +103,21 @@ def _prepare_cluster(args: list[bytes]) -> Prepared:
         slot = parse_integer(rest[0])
         if slot is None or not 0 <= slot < SLOTS:
             return error_line(f"ERR Invalid slot; there are 0 to {SLOTS - 1}")
-        return Wide(encode((b"CLUSTER", subcommand, slot)))
+        return CrossShardCommand(encode((b"CLUSTER", subcommand, slot)))
     if subcommand in SUBCOMMANDS and len(rest) == SUBCOMMANDS[subcommand][0]:
-        return Wide(encode((b"CLUSTER", subcommand, *rest)))
+        return CrossShardCommand(encode((b"CLUSTER", subcommand, *rest)))
     known = ", ".join(name.decode() for name in (*SUBCOMMANDS, COUNT_IN_SLOT))
     return error_line(f"ERR unknown subcommand or wrong number of arguments; CLUSTER knows {known}")
 
 
 def _prepare_word(args: list[bytes]) -> Prepared:
-    return Wide(encode((args[0].upper(),)))
+    return CrossShardCommand(encode((args[0].upper(),)))
 
 
-def _between(name: bytes, start: bytes, end: bytes, limit: int, values: bool, stats: bool) -> Prepared:
+def _range_commands(name: bytes, start: bytes, end: bytes, limit: int, values: bool, stats: bool) -> Prepared:
     if max(len(start) - 1, len(end)) > MAX_KEY_BYTES:
         return KEY_TOO_LONG
-    return Wide(encode((name, start, end or None, limit, values, stats, None)))
+    return CrossShardCommand(encode((name, start, end or None, limit, values, stats, None)))
 
 
 def _read(
@@ -151,7 +151,7 @@ _OWN = (
             _prepare_word,
             names_keys=False,
         )
-        for name in PLEASANTRIES
+        for name in CONNECTION_MODES
     ),
 )
 
@@ -175,7 +175,7 @@ COMMANDS: Mapping[str, CommandSpec] = MappingProxyType(
 
 _PREPARE: Mapping[str, _Prepare] = {
     **{
-        name: _wide(command.prepare, _ALONE[name]) if name in _ALONE else command.prepare
+        name: _cross_shard(command.prepare, _ALONE[name]) if name in _ALONE else command.prepare
         for name, command in table.COMMANDS.items()
     },
     **{spec.name: prepare_it for spec, prepare_it in _OWN},

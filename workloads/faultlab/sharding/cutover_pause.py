@@ -1,4 +1,4 @@
-"""The short stop at the end of a move, at who leads the source: requests for keys on their way wait here.
+"""The cutover pause at the end of a move, at who leads the source: requests for keys on their way wait here.
 
 Without it each would go through the log only to be refused there (store/shard_store.py), and whoever has sent
 it would have to ask again and again. So they are sent on as soon as the target is told that the keys are its
@@ -20,7 +20,7 @@ MAX_TICKS = 5
 """So long a request waits at most; then it is refused, to come again."""
 
 
-class ShortStop:
+class CutoverPause:
     """Of one group."""
 
     def __init__(self, concerns: Callable[[bytes], bool]) -> None:
@@ -48,19 +48,19 @@ class ShortStop:
     def gone(self, to: GroupId) -> None:
         """The target is being told that it has the keys."""
         self._gone = f"{ELSEWHERE}{to}"
-        self._tell(self._gone)
+        self._resolve_waiting(self._gone)
 
     def over(self) -> None:
         """Nobody has to wait here any more."""
-        self._tell(CLOSED)
+        self._resolve_waiting(CLOSED)
 
     def tick(self) -> None:
         """Time has passed."""
         self._ticks += 1
         if self._ticks % MAX_TICKS == 0:
-            self._tell(CLOSED)
+            self._resolve_waiting(CLOSED)
 
-    def _tell(self, answer: str) -> None:
+    def _resolve_waiting(self, answer: str) -> None:
         waiting, self._waiting = self._waiting, []
         for slot in waiting:
             slot.resolve(answer, None, None)

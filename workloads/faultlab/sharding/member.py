@@ -27,18 +27,18 @@ from faultlab.runtime.process import EXIT_BROKEN, end_broken, end_refused
 from faultlab.runtime.resp.acl import AccessControl
 from faultlab.runtime.resp.server import RespServer
 from faultlab.runtime.ticker import Ticker
-from faultlab.sharding.directory.admin_commands import StoreOrders
-from faultlab.sharding.router.endpoints import Door, MapDoor, Sections
-from faultlab.sharding.router.scatter_gather import Gatherer
+from faultlab.sharding.directory.admin_commands import AdminCommands
+from faultlab.sharding.events import EventEmitter
+from faultlab.sharding.router.endpoints import ClientEndpoint, RedirectingEndpoint, Sections
+from faultlab.sharding.router.scatter_gather import ScatterGather
 
 from .groups.shared_log import open_shared_log
-from .node import TICKS_PER_HEARTBEAT, ShardNode, Under
+from .node import TICKS_PER_HEARTBEAT, NodeHost, ShardNode
 from .placement.shard_map import DIRECTORY
 from .replacement import disks
 from .router.topology import map_port
 from .settings import check_config
 from .status import not_ready, status_of
-from .telling import Teller
 from .versions import NODE_VERSION
 
 if TYPE_CHECKING:
@@ -77,9 +77,9 @@ class ShardMember:
             self._disk,
             make_uuid=lambda: disks.disk_uuid(directory, random_uuid()),
         )
-        teller = Teller(member, clock, secrets.token_hex(8))
-        self.incarnation, self.events = teller.incarnation, teller.events
-        teller.tell("Started", f"started with {len(self._log.groups)} groups", "detail")
+        emitter = EventEmitter(member, clock, secrets.token_hex(8))
+        self.incarnation, self.events = emitter.incarnation, emitter.events
+        emitter.emit("Started", f"started with {len(self._log.groups)} groups", "detail")
         versions = {member: NODE_VERSION}
         self._transport = PeerTransport(
             config.cluster,
@@ -101,7 +101,7 @@ class ShardMember:
             on_language=versions.__setitem__,
             on_learned=lambda peer, uuid: self._node.learned(peer, uuid),
         )
-        under = Under(
+        under = NodeHost(
             self._log,
             loop,
             clock,
@@ -112,8 +112,8 @@ class ShardMember:
             version_of=versions.get,
             on_superseded=lambda: self._retire(f"another disk has replaced this one of {member}"),
         )
-        self._node = ShardNode(config, member, under, teller, _exit_broken)
-        self.actions: Mapping[str, Action] = StoreOrders(
+        self._node = ShardNode(config, member, under, emitter, _exit_broken)
+        self.actions: Mapping[str, Action] = AdminCommands(
             self._node.controller,
             self._node.maps,
             lambda: self._node.leads_directory,
@@ -121,15 +121,15 @@ class ShardMember:
         ).actions
         self.proof = None if key is None else proof_of(config.cluster, key)
         self._node.enable_hot_key_rules()
-        gatherer = Gatherer(member, self._node.router, self._node.maps, loop)
+        scatter_gather = ScatterGather(member, self._node.router, self._node.maps, loop)
         self._resp, self._resp_by_map = (
             RespServer(
-                door(gatherer, self._info),
+                endpoint(scatter_gather, self._info),
                 software="faultlab-shards",
                 version=__version__,
                 access=access,
             )
-            for door in (Door, MapDoor)
+            for endpoint in (ClientEndpoint, RedirectingEndpoint)
         )
         tick_s = config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
         self._ticker = Ticker(tick_s, TICKS_PER_HEARTBEAT, self._node.ticks)

@@ -23,8 +23,9 @@ from faultlab.runtime.host import Peers, Timer
 from faultlab.runtime.peers.frames import FIRST_CHANNEL
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
-from faultlab.sharding.cutover_pause import ShortStop
-from faultlab.sharding.directory.rebalancer import Thermostat
+from faultlab.sharding.cutover_pause import CutoverPause
+from faultlab.sharding.directory.rebalancer import Rebalancer
+from faultlab.sharding.events import EventEmitter, GroupWatch, directory_watch, emit_handover
 
 from .directory.controller import MAP_KEY, Controller
 from .directory.loads import Loads, decode_sample, encode_sample
@@ -39,26 +40,25 @@ from .placement.intervals import Intervals
 from .placement.partition import space_of
 from .placement.shard_map import DIRECTORY, GroupId, ShardMap
 from .replacement.rejoin import Rejoin
-from .router.hot_keys.dispatch import Ruled
+from .router.hot_keys.dispatch import HotKeyDispatcher
 from .router.router import PATIENCE_S, Router
 from .service import Service
 from .settings import group_settings
 from .store.mover import Channels, Mover, Pace
-from .store.ownership import territory
+from .store.ownership import key_filter
 from .store.rules import rule_named
 from .store.shard_store import FIRST_LANGUAGE, ShardStore
-from .telling import GroupWatch, Teller, directory_watch, tell_handover
 from .versions import NODE_VERSION, version_problem
 
 LOAD_CHANNEL = FIRST_CHANNEL + 4
 TICKS_PER_HEARTBEAT = 5
 _GRACE_S = PATIENCE_S + 1.0
 """For a group that the map does not name any more."""
-_TICKS_PER_LOOK = 10
+_TICKS_PER_POLL = 10
 """Between two looks at what nobody tells."""
 
 
-class Under(NamedTuple):
+class NodeHost(NamedTuple):
     """What lies under a node."""
 
     log: SharedLog
@@ -100,12 +100,12 @@ class ShardNode:
         self,
         config: ShardsConfig,
         name: str,
-        under: Under,
-        teller: Teller,
+        under: NodeHost,
+        emitter: EventEmitter,
         on_broken: Callable[[BaseException], None],
     ) -> None:
         """Raises StorageError, or BadState, for a disk that does not hold what it must."""
-        self._config, self._name, self._under, self._teller = config, name, under, teller
+        self._config, self._name, self._under, self._emitter = config, name, under, emitter
         self._space = space_of(config.partitioning)
         self._rule = rule_named(config.break_rule)
         self._tick_s = config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
@@ -135,17 +135,17 @@ class ShardNode:
             under.clock.monotonic_ns(),
             self.service.serve,
         )
-        self.controller = Controller(config, self.maps, self.ask, teller)
+        self.controller = Controller(config, self.maps, self.ask, emitter)
         self.loads = Loads()
         """What all nodes serve; kept by who leads the directory."""
-        self.thermostat = Thermostat(
+        self.rebalancer = Rebalancer(
             self.controller,
             self.loads,
-            teller,
+            emitter,
             lambda settings, readers: Mitigator(settings, readers=readers),
         )
         self.rejoin = Rejoin(
-            self._shared, self.groups, self.maps, self.controller, self.loads, teller, under.version_of
+            self._shared, self.groups, self.maps, self.controller, self.loads, emitter, under.version_of
         )
         self._ticks = 0
         self._stopped = False
@@ -189,7 +189,7 @@ class ShardNode:
         elif channel == MAP_CHANNEL:
             self.maps.received(peer, payload)
         elif channel == LOAD_CHANNEL:
-            self._heard_load(peer, payload)
+            self._receive_load(peer, payload)
         else:
             self.router.received(peer, channel, payload)
 
@@ -234,13 +234,13 @@ class ShardNode:
                 else:
                     mover.stop()
         if self.service.pauses:
-            self._look_at_stops()
-        self._look_at_directory()
+            self._tick_pauses()
+        self._poll_directory()
         self._ticks += count
-        if self._ticks >= _TICKS_PER_LOOK:
+        if self._ticks >= _TICKS_PER_POLL:
             self._ticks = 0
             self.router.expire()
-            self._tell_load()
+            self._report_load()
             self.rejoin.advance()
             self.maps.ask_around([self._under.rng.choice([*self._under.peers.links, self._name])])
 
@@ -257,9 +257,11 @@ class ShardNode:
 
     def enable_hot_key_rules(self) -> None:
         """Routes client requests for cached, scattered and sub-sharded keys by the rules of the map."""
-        self.router.rule_handler = Ruled(self.router, self.maps, self._under.timer, self.service).take
+        self.router.rule_handler = HotKeyDispatcher(
+            self.router, self.maps, self._under.timer, self.service
+        ).take
 
-    def _look_at_stops(self) -> None:
+    def _tick_pauses(self) -> None:
         for group, pause in list(self.service.pauses.items()):
             member = self.groups.get(group)
             if member is None or not member.leads or not _is_closed(member.store):
@@ -270,7 +272,7 @@ class ShardNode:
 
     # The map.
 
-    def _look_at_directory(self) -> None:
+    def _poll_directory(self) -> None:
         """Its members have the map from its log."""
         directory = self.groups.get(DIRECTORY)
         if directory is None:
@@ -280,12 +282,12 @@ class ShardNode:
             self.maps.take(encoded, spread=directory.leads)
         if not directory.leads:
             self.controller.stop()
-            self.thermostat.stop()
+            self.rebalancer.stop()
             return
         self.controller.advance()
         current = self.maps.current
         if current is not None and self.controller.is_free:
-            self.thermostat.advance(self._under.timer.time(), current)
+            self.rebalancer.advance(self._under.timer.time(), current)
 
     def _follow(self, new: ShardMap) -> None:
         """The map has changed: who the others are, and which groups this node is a member of."""
@@ -314,14 +316,14 @@ class ShardNode:
                 if members[0] == self._name and self.groups[group].votes:
                     self.groups[group].node.core.hurry()
         if self.leads_directory:
-            self.controller.tell_changes(new)
+            self.controller.emit_changes(new)
         for shard, where in new.shards.items():
             member = self.groups.get(where.group)
             if member is not None:
                 member.prefer(where.nodes[0])
                 member.shard = shard
 
-    def _tell_load(self) -> None:
+    def _report_load(self) -> None:
         """What this node serves, to who directs the store."""
         now_s = self._under.timer.time()
         led = {m.shard: len(m.store) for m in self.groups.values() if m.leads and m.shard is not None}
@@ -335,7 +337,7 @@ class ShardNode:
             if link is not None:
                 link.send_bulk(LOAD_CHANNEL, encode_sample(sample))
 
-    def _heard_load(self, peer: str, payload: bytes) -> None:
+    def _receive_load(self, peer: str, payload: bytes) -> None:
         try:
             sample = decode_sample(payload)
         except msgspec.MsgspecError as error:
@@ -346,7 +348,7 @@ class ShardNode:
 
     def _run_group(self, group: GroupId) -> None:
         if group == DIRECTORY:
-            watch = directory_watch(self._teller, self._tick_s)
+            watch = directory_watch(self._emitter, self._tick_s)
             state = KeyValueStore()
             state.language = FIRST_LANGUAGE
             self.groups[group] = GroupMember(group, self._shared, state, watch)
@@ -354,13 +356,13 @@ class ShardNode:
         store = ShardStore(
             self._space, partial(self._owns, group), rule=self._rule, knows=lambda: self.maps.version
         )
-        member = GroupMember(group, self._shared, store, GroupWatch(self._teller, self._tick_s, group))
+        member = GroupMember(group, self._shared, store, GroupWatch(self._emitter, self._tick_s, group))
         self.groups[group] = member
         channels = Channels(
             lambda command, reply: self.ask(group, Kind.WRITE, command, reply),
             lambda other, command, reply: self.ask(other, Kind.WRITE, command, reply),
             self._chunk_problem,
-            lambda move, why: self._teller.tell(
+            lambda move, why: self._emitter.emit(
                 "MoveBlocked", f"cannot finish move {move}: {why}", index=move
             ),
         )
@@ -370,7 +372,7 @@ class ShardNode:
             channels,
             self._under.timer.time,
             self._under.pace,
-            partial(self._stop_at, group),
+            partial(self._pause_at, group),
             self._rule,
         )
 
@@ -386,15 +388,15 @@ class ShardNode:
         member = self.groups.get(group)
         if member is not None and member.leads:
             if not owned:
-                self._stop_at(group, places, None)
+                self._pause_at(group, places, None)
             shard = self.maps.shard_of_group(group)
-            tell_handover(self._teller, move, group, shard, places, owned=owned)
+            emit_handover(self._emitter, move, group, shard, places, owned=owned)
 
-    def _stop_at(self, group: GroupId, places: Intervals, target: GroupId | None) -> None:
+    def _pause_at(self, group: GroupId, places: Intervals, target: GroupId | None) -> None:
         """As a mover's `on_stop`, or they are closed: this node leads the group."""
         pause = self.service.pauses.get(group)
         if pause is None or (target is None and pause.passed):
-            pause = self.service.pauses[group] = ShortStop(territory(self._space, places))
+            pause = self.service.pauses[group] = CutoverPause(key_filter(self._space, places))
         if target is not None:
             pause.gone(target)
 

@@ -15,7 +15,7 @@ from faultlab.runtime.host import Timer
 from faultlab.runtime.resp.encoder import Result, error_line
 from faultlab.runtime.resp.handler import Kind, Slot
 
-from .cutover_pause import ShortStop
+from .cutover_pause import CutoverPause
 from .directory.maps import Maps
 from .groups.member import GroupMember
 from .mitigator.meter import Meter
@@ -38,7 +38,7 @@ class Service:
         self._maps = maps
         self._timer = timer
         self._meter = meter
-        self.pauses: dict[GroupId, ShortStop] = {}
+        self.pauses: dict[GroupId, CutoverPause] = {}
         """The cutover pauses of groups that this node leads and that are handing over keys, or just have."""
         self._seen: ShardMap | None = None
         self._book = RuleBook(())
@@ -98,7 +98,7 @@ class Service:
             current = self._maps.current
             if current is not None and self._meter.is_due():
                 size = len(command) + (len(result) if isinstance(result, bytes) else 0)
-                self._meter.look(self._maps.shard_of(key), key, current.space.place(key), True, size)
+                self._meter.record(self._maps.shard_of(key), key, current.space.place(key), True, size)
             slot.resolve(result, None, None)
 
         self._admit(answer, slot)
@@ -169,4 +169,4 @@ class Service:
             value = store.data.get(name)
             size += 0 if value is None else len(value) if isinstance(value, bytes) else value.size
         place = store.ownership.space.place(name)
-        self._meter.look(shard or 0, original(name), place, kind is Kind.READ, size)
+        self._meter.record(shard or 0, original(name), place, kind is Kind.READ, size)

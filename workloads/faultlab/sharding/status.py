@@ -57,7 +57,7 @@ def status_of(node: ShardNode, cluster: str, name: str, started_at: str) -> Shar
         ),
         max_to_mean=node.loads.max_to_mean(now_s),
         hot_keys=node.loads.hot_keys(now_s),
-        decisions=tuple(node.thermostat.decisions),
+        decisions=tuple(node.rebalancer.decisions),
     )
 
 

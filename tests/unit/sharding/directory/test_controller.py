@@ -13,8 +13,8 @@ from faultlab.sharding.placement.shard_map import DIRECTORY, Scattered
 from faultlab.sharding.store.steps import Step
 
 
-class Teller:
-    def tell(self, *_, **__):
+class EventEmitter:
+    def emit(self, *_, **__):
         """Nobody listens."""
 
 
@@ -41,7 +41,7 @@ def store():
     maps, groups = Maps({}, ("a",), lambda _: None), Groups()
     first = first_map(config.partitioning, 3, 3, nodes)
     maps.take(encode_map(changes.begin_merge(first, 1, 2, "a test")))
-    return Controller(config, maps, groups.ask, Teller()), groups
+    return Controller(config, maps, groups.ask, EventEmitter()), groups
 
 
 def test_no_group_has_a_part_in_a_move_before_it_has_its_first_places(store):
@@ -64,7 +64,7 @@ def ranges():
     config = ShardsConfig("store", StoreSettings(nodes), ("a",), shards=3, partitioning=by_range)
     maps, groups = Maps({}, ("a",), lambda _: None), Groups()
     maps.take(encode_map(first_map(by_range, 3, 3, nodes)))
-    return Controller(config, maps, groups.ask, Teller()), groups, maps
+    return Controller(config, maps, groups.ask, EventEmitter()), groups, maps
 
 
 SCATTERED = Scattered(b"order:", b"order:100", 16)

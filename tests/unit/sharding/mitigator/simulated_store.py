@@ -153,7 +153,7 @@ class SimulatedStore:
             for _ in range(round(self.chance.gauss(mean, mean**0.5))):
                 self.serve(*self.draw(self.now_s, self.chance))
             if round(self.now_s / TICK_S) % 5 == 0:
-                self.look()
+                self.evaluate()
         return self
 
     def serve(self, key, reads):
@@ -197,7 +197,7 @@ class SimulatedStore:
         shard, place = self.place(name)
         self.meters[node].count(shard, key, place, reads, 20)
 
-    def look(self):
+    def evaluate(self):
         """The mitigator decides, and the map follows."""
         for done_s, action, move in list(self.under_way):
             if self.now_s >= done_s:
@@ -210,7 +210,7 @@ class SimulatedStore:
             )
             for name, meter in self.meters.items()
         ]
-        for decision in self.mitigator.look(self.now_s, self.map, samples):
+        for decision in self.mitigator.evaluate(self.now_s, self.map, samples):
             self.decisions.append((self.now_s, decision))
             if decision.action is not None and self.settings.mode == "act":
                 self.begin(decision.action)

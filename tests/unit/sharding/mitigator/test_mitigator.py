@@ -211,8 +211,8 @@ def test_a_cure_that_does_not_help_is_left_alone_for_longer_each_time():
             super().use(replace(shard_map, rules=()) if self.now_s % 5 == 0 else shard_map)
             self.rules = {}
 
-        def look(self):
-            super().look()
+        def evaluate(self):
+            super().evaluate()
             self.use(self.map)
 
     settings = replace(ACT, allow=("cache",))

@@ -16,7 +16,7 @@ HOT = EVEN | {1: {"reads": 400}}
 MOVE = Move(1, "move", 1, 1, 1, 20, ("demo-2", "demo-1"), ())
 
 
-def look(orders, now_s, a_map, loads=HOT):
+def evaluate(orders, now_s, a_map, loads=HOT):
     view = Picture(a_map, samples(shard_map(), loads))
     orders.follow(now_s, view)
     return view
@@ -24,22 +24,22 @@ def look(orders, now_s, a_map, loads=HOT):
 
 def test_a_move_that_somebody_else_ordered_is_expected_until_the_samples_show_it():
     orders = Orders()
-    view = look(orders, 10, shard_map(moves=(MOVE,)))
+    view = evaluate(orders, 10, shard_map(moves=(MOVE,)))
     assert (view.seen["demo-0"], view.expected["demo-0"], view.expected["demo-2"]) == (500, 100, 600)
     assert view.busy == {1}
-    assert look(orders, 100, shard_map(moves=(MOVE,))).expected["demo-0"] == 100
-    assert look(orders, 101, shard_map()).expected["demo-0"] == 100
-    assert 100 < look(orders, 102, shard_map()).expected["demo-0"] < 500
-    later = look(orders, 101 + SETTLED_S, shard_map())
+    assert evaluate(orders, 100, shard_map(moves=(MOVE,))).expected["demo-0"] == 100
+    assert evaluate(orders, 101, shard_map()).expected["demo-0"] == 100
+    assert 100 < evaluate(orders, 102, shard_map()).expected["demo-0"] < 500
+    later = evaluate(orders, 101 + SETTLED_S, shard_map())
     assert (later.expected, later.busy) == (later.seen, set())
 
 
 def test_an_order_that_nobody_carries_out_is_forgotten():
     orders, action = Orders(), LeadElsewhere(1, "demo-1")
     orders.give(action, {"demo-0": -400, "demo-1": 400}, 0)
-    assert look(orders, LAPSES_S - 1, shard_map()).expected["demo-1"] == 600
+    assert evaluate(orders, LAPSES_S - 1, shard_map()).expected["demo-1"] == 600
     assert (orders.has([action]), orders.lapsed) == (True, [])
-    assert look(orders, LAPSES_S, shard_map()).expected["demo-1"] == 200
+    assert evaluate(orders, LAPSES_S, shard_map()).expected["demo-1"] == 200
     assert (orders.has([action]), orders.lapsed) == (False, [action])
 
 
@@ -47,15 +47,15 @@ def test_an_order_that_is_carried_out_fades():
     orders, action = Orders(), LeadElsewhere(1, "demo-1")
     orders.give(action, {"demo-0": -400, "demo-1": 400}, 0)
     after = carry_out(action, shard_map())
-    assert look(orders, 1, after).expected["demo-0"] == 100
-    assert look(orders, 1 + SETTLED_S, after).expected["demo-0"] == 500
+    assert evaluate(orders, 1, after).expected["demo-0"] == 100
+    assert evaluate(orders, 1 + SETTLED_S, after).expected["demo-0"] == 500
 
 
 def test_the_mitigator_waits_for_a_move_that_will_cool_the_node():
     def decisions(a_map):
         mitigator = Mitigator(Mitigation(mode="act", allow=("move",)))
         told = samples(shard_map(), HOT)
-        return [each for now_s in range(6) for each in mitigator.look(now_s, a_map, told)]
+        return [each for now_s in range(6) for each in mitigator.evaluate(now_s, a_map, told)]
 
     assert decisions(shard_map())
     away = replace(MOVE, nodes=("demo-1", "demo-2"))

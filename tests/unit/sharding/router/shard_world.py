@@ -8,11 +8,11 @@ from pathlib import Path
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import NodeSettings, Partitioning, ShardsConfig, StoreSettings
 from faultlab.sharding.commands import COMMANDS
+from faultlab.sharding.events import EventEmitter
 from faultlab.sharding.groups.shared_log import open_shared_log
-from faultlab.sharding.node import ShardNode, Under
-from faultlab.sharding.router.endpoints import Door, MapDoor
-from faultlab.sharding.router.scatter_gather import Gatherer
-from faultlab.sharding.telling import Teller
+from faultlab.sharding.node import NodeHost, ShardNode
+from faultlab.sharding.router.endpoints import ClientEndpoint, RedirectingEndpoint
+from faultlab.sharding.router.scatter_gather import ScatterGather
 from faultlab.sim.hardware.files import SimFiles
 
 DELAY_S = 0.001
@@ -129,18 +129,21 @@ class World:
             shards,
             min(3, nodes),
         )
-        self.nodes, self.doors, self.map_doors = {}, {}, {}
+        self.nodes, self.endpoints, self.redirecting_endpoints = {}, {}, {}
         clock = Clock(self.loop)
         for name in self.names:
             disk = Disk(self.loop)
             files = SimFiles(random.Random(name))
             log = open_shared_log(files, Path("/data"), "t", name, self.loop, disk)
-            under = Under(log, self.loop, clock, disk, Wires(self, name), random.Random(f"{seed}/{name}"))
-            node = ShardNode(config, name, under, Teller(name, clock, "i"), self._broken)
+            under = NodeHost(log, self.loop, clock, disk, Wires(self, name), random.Random(f"{seed}/{name}"))
+            node = ShardNode(config, name, under, EventEmitter(name, clock, "i"), self._broken)
             self.nodes[name] = node
             node.enable_hot_key_rules()
-            gatherer = Gatherer(name, node.router, node.maps, self.loop)
-            self.doors[name], self.map_doors[name] = Door(gatherer, dict), MapDoor(gatherer, dict)
+            scatter_gather = ScatterGather(name, node.router, node.maps, self.loop)
+            self.endpoints[name], self.redirecting_endpoints[name] = (
+                ClientEndpoint(scatter_gather, dict),
+                RedirectingEndpoint(scatter_gather, dict),
+            )
             self.loop.call_later(0.04, self._tick, name)
         self.wait(lambda: all(self.is_ready(node) for node in self.nodes.values()), 20)
 
@@ -177,12 +180,12 @@ class World:
         spec = COMMANDS[args[0].decode()]
         answer = Answer(self.loop)
         assert spec.admits(len(args)), words
-        door = (self.map_doors if by_map else self.doors)[node]
-        command = door.prepare(spec, args, "")
+        endpoint = (self.redirecting_endpoints if by_map else self.endpoints)[node]
+        command = endpoint.prepare(spec, args, "")
         if isinstance(command, str):
             answer.resolve(command, None, None)
         else:
-            door.submit(spec.kind, command, answer)
+            endpoint.submit(spec.kind, command, answer)
         return answer
 
     def ask(self, *words, at="n0", by_map=False):

@@ -92,10 +92,10 @@ def test_bad_words_are_refused(filled, words, code):
 
 def confined(world, *words):
     """As a user who may read what begins with b."""
-    args, door = [word.encode() for word in words], world.doors["n0"]
-    spec, answer = door.commands[words[0]], Answer(world.loop)
+    args, endpoint = [word.encode() for word in words], world.endpoints["n0"]
+    spec, answer = endpoint.commands[words[0]], Answer(world.loop)
     assert spec.names_keys
-    door.submit(spec.kind, door.confine(door.prepare(spec, args, "user"), (b"b",)), answer)
+    endpoint.submit(spec.kind, endpoint.confine(endpoint.prepare(spec, args, "user"), (b"b",)), answer)
     world.wait(lambda: answer.told)
     return answer.told[0]
 

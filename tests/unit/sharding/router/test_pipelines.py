@@ -15,8 +15,8 @@ from .test_rules import leader_of, rest
 class Client:
     """One connection to a node."""
 
-    def __init__(self, world, door):
-        self.world, self.port, self.socket = world, Port(door), Socket()
+    def __init__(self, world, endpoint):
+        self.world, self.port, self.socket = world, Port(endpoint), Socket()
         self.reader, self.sent = hiredis.Reader(), 0
         self.connection = RespConnection(self.port)
         self.connection.connection_made(self.socket)
@@ -52,24 +52,24 @@ def world():
 
 def test_every_request_at_the_wrong_node_is_redirected(world):
     for name in set(world.names) - {leader_of(world, b"price")}:
-        client = Client(world, world.map_doors[name])
+        client = Client(world, world.redirecting_endpoints[name])
         assert client.ask("SET price old", "SET price new", "GET price") == ["MOVED"] * 3
     assert world.ask("GET", "price") is None
 
 
 def test_a_replica_serves_reads_only_on_a_connection_that_asked_for_it(world):
     maps = world.nodes["n0"].maps
-    door = world.map_doors[maps.members_of(maps.group_of(b"k"))[1]]
-    client = Client(world, door)
+    endpoint = world.redirecting_endpoints[maps.members_of(maps.group_of(b"k"))[1]]
+    client = Client(world, endpoint)
     assert client.ask("READONLY", "GET k", "SET k v") == [b"OK", None, "MOVED"]
-    assert Client(world, door).ask("GET k") == ["MOVED"]
+    assert Client(world, endpoint).ask("GET k") == ["MOVED"]
     assert client.ask("READWRITE", "GET k") == [b"OK", "MOVED"]
 
 
-@pytest.mark.parametrize("doors", ["doors", "map_doors"])
+@pytest.mark.parametrize("doors", ["doors", "redirecting_endpoints"])
 @pytest.mark.parametrize(("end", "reply"), [("EXEC", "EXECABORT"), ("DISCARD", b"OK")])
-def test_a_refused_transaction_has_not_happened(world, doors, end, reply):
-    client = Client(world, getattr(world, doors)[leader_of(world, b"stock")])
+def test_a_refused_transaction_has_not_happened(world, endpoints, end, reply):
+    client = Client(world, getattr(world, endpoints)[leader_of(world, b"stock")])
     replies = client.ask("SET stock 10", "MULTI", "DECR stock", "DECR stock", end, "GET stock", "EXEC")
     assert replies == [b"OK", b"OK", "ERR", "ERR", reply, b"10", "ERR"]
 
@@ -77,7 +77,7 @@ def test_a_refused_transaction_has_not_happened(world, doors, end, reply):
 def test_writes_to_one_key_keep_their_order_when_they_are_retried_during_an_election():
     world = World(shards=2)
     leader = leader_of(world, b"k")
-    client = Client(world, next(door for name, door in world.doors.items() if name != leader))
+    client = Client(world, next(endpoint for name, endpoint in world.endpoints.items() if name != leader))
     world.down.add(leader)
     for _ in range(20):
         client.send("INCR k")
@@ -110,7 +110,7 @@ def test_each_node_lists_the_keys_that_it_leads(split_counter):
         world.ask("INCR", key)
     for name in world.names:
         own = sorted(key for key in keys if leader_of(world, key) == name)
-        size, listed, (cursor, scanned) = Client(world, world.map_doors[name]).ask(
+        size, listed, (cursor, scanned) = Client(world, world.redirecting_endpoints[name]).ask(
             "DBSIZE", "KEYS user:*", "SCAN 0 COUNT 10000"
         )
         assert (size, sorted(listed), cursor, sorted(scanned)) == (len(own), own, b"0", own)

@@ -23,7 +23,7 @@ from faultlab.raft.node.version_gate import VersionGate
 from faultlab.raft.node.waiting_reads import MAX_WAITING_READS, WaitingReads
 from faultlab.runtime.resp.encoder import error_line
 from faultlab.runtime.resp.handler import Kind, Slot
-from faultlab.runtime.resp.transaction import Unheard
+from faultlab.runtime.resp.transaction import DiscardedSlot
 
 MAX_TURN_BYTES = 64 * 1024 * 1024
 """Requests that are taken in and not started; more are refused with -BUSY."""
@@ -35,7 +35,7 @@ _KEPT_TOO_LONG = error_line("BUSY the leadership was not settled in time; nothin
 _TURN_FULL = error_line(
     f"BUSY more than {MAX_TURN_BYTES} bytes of requests at once; nothing happened, try again later"
 )
-_NOBODY = Unheard()
+_NOBODY = DiscardedSlot()
 _TOO_MANY = f"{MAX_PROPOSALS} writes wait to be decided"
 _TOO_MANY_READS = error_line(
     f"BUSY {MAX_WAITING_READS} reads wait to be answered; nothing happened, try again later"

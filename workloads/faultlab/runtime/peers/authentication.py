@@ -14,7 +14,7 @@ _LOG_EVERY_S = 10.0
 """A refusal for one reason is logged at most so often; the counters see all of them."""
 
 
-class Doorkeeper:
+class PeerAuthenticator:
     """Keeps the list of members, what is known of them, and the counts of refusals by reason."""
 
     def __init__(

@@ -130,8 +130,8 @@ def prove(key: bytes | None, role: _Role, hello: Hello, nonce: bytes, uuid: str,
     """The proof of `role` in the handshake begun by `hello` and answered with `nonce` and `uuid`."""
     if key is None:
         return b""
-    said = msgspec.msgpack.encode(("faultlab peers", role, hello, nonce, uuid, message))
-    return hmac.digest(key, said, hashlib.sha256)
+    transcript = msgspec.msgpack.encode(("faultlab peers", role, hello, nonce, uuid, message))
+    return hmac.digest(key, transcript, hashlib.sha256)
 
 
 class Dialling:

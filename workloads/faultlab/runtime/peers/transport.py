@@ -6,7 +6,7 @@ import random
 from collections.abc import Callable, Mapping
 
 from faultlab.contract.addresses import host_port, listen_host
-from faultlab.runtime.peers.authentication import Doorkeeper
+from faultlab.runtime.peers.authentication import PeerAuthenticator
 
 from ..errors import ListenError, ProtocolError
 from .handshake import (
@@ -79,8 +79,8 @@ class PeerTransport:
         loop = asyncio.get_running_loop()
         self._identity = Identity(cluster, member, uuid, key, address, language)
         self._on_language = on_language
-        self._doorkeeper = Doorkeeper(key is not None, known or {}, on_learned, loop.time)
-        self._check_uuid = check_uuid or self._doorkeeper.check_uuid
+        self._authenticator = PeerAuthenticator(key is not None, known or {}, on_learned, loop.time)
+        self._check_uuid = check_uuid or self._authenticator.check_uuid
         self._times = times
         self._rng = rng
         self._on_frame = on_frame
@@ -100,7 +100,7 @@ class PeerTransport:
     @property
     def refusals(self) -> Mapping[RefusalReason, int]:
         """How often somebody was turned away, by reason: those who dialled, and those who answered."""
-        return self._doorkeeper.refusals
+        return self._authenticator.refusals
 
     async def start(self, host: str, port: int) -> None:
         """Listens and begins to dial; raises ListenError."""
@@ -138,7 +138,7 @@ class PeerTransport:
     def update_peers(self, peers: Mapping[str, tuple[str, int]]) -> None:
         """The members have changed: dials who is new, stops dialling who is gone and not connected here."""
         listed = {peer: address for peer, address in peers.items() if peer != self._identity.member}
-        self._doorkeeper.listed = frozenset(listed)
+        self._authenticator.listed = frozenset(listed)
         for peer, address in listed.items():
             if peer in self.links:
                 self.links[peer].move(address)
@@ -155,7 +155,7 @@ class PeerTransport:
 
     def up(self, peer: str, uuid: str, language: int) -> None:
         """As `LinkCallbacks.up`."""
-        self._doorkeeper.learn(peer, uuid)
+        self._authenticator.learn(peer, uuid)
         self._on_language(peer, language)
         self._on_up(peer)
 
@@ -168,7 +168,7 @@ class PeerTransport:
         if isinstance(error, IdentityRefused):
             self._on_refused_identity(str(error))
         elif not isinstance(error, RefusedByPeer):  # which is counted there
-            self._doorkeeper.refused(error, who)
+            self._authenticator.refused(error, who)
 
     # What incoming connections ask and tell (Reception).
 
@@ -180,19 +180,19 @@ class PeerTransport:
             self.refused(Refusal("crowded", f"{MAX_STRANGERS} others had not shaken hands"), oldest.who())
             oldest.abort()
         self._strangers[connection] = None
-        return Answering(self._identity, self._doorkeeper.check_sender, self._check_uuid)
+        return Answering(self._identity, self._authenticator.check_sender, self._check_uuid)
 
     def admitted(self, connection: Incoming, hello: Hello) -> None:
         """As `Reception.admitted`: in place of the peer's earlier connection."""
         peer = hello.sender
-        self._doorkeeper.learn(peer, hello.uuid)
+        self._authenticator.learn(peer, hello.uuid)
         self._strangers.pop(connection, None)
         before = self._incoming.get(peer)
         self._incoming[peer] = connection
         if before is not None:
             before.abort()
         if peer not in self.links and hello.address is not None:
-            if len(self.links) - len(self._doorkeeper.listed) < MAX_GUESTS:
+            if len(self.links) - len(self._authenticator.listed) < MAX_GUESTS:
                 self._add_link(peer, hello.address)
             else:
                 log.warning("%s is heard but not answered: %d guests are here already", peer, MAX_GUESTS)
@@ -208,7 +208,7 @@ class PeerTransport:
         if peer is None or self._incoming.get(peer) is not connection:
             return
         del self._incoming[peer]
-        if peer not in self._doorkeeper.listed:
+        if peer not in self._authenticator.listed:
             self._remove_link(peer)
         if by_peer and self._running:
             self._on_incoming_lost(peer)

@@ -31,7 +31,7 @@ log = logging.getLogger("faultlab.resp")
 DEFAULT_USER = "default"
 """Whom `AUTH PASSWORD` means."""
 MAX_FILE_BYTES = 1024 * 1024
-_LOOK_AGAIN_S = 1.0
+_RELOAD_INTERVAL_S = 1.0
 
 NO_AUTH = error_line("NOAUTH Authentication required.")
 WRONG_PASS = error_line("WRONGPASS invalid username-password pair or user is disabled.")
@@ -90,7 +90,7 @@ class AccessControl:
         """Raises ConfigError."""
         self._path = path
         self._time_s = time_s
-        self._looked_at_s = time_s()
+        self._checked_at_s = time_s()
         self._seen = _fingerprint(path)
         self._users = _read(path)
         self.failed_logins = 0
@@ -99,7 +99,7 @@ class AccessControl:
 
     def login(self, name: bytes, password: bytes) -> Permissions | None:
         """Who has logged in; None, and counted, if the pair is wrong."""
-        self._look_again()
+        self._reload_if_due()
         user = self._users.get(name.decode("utf-8", "replace"))
         digest = hashlib.sha256(password).hexdigest()
         right = hmac.compare_digest(digest, user.password_sha256 if user is not None else "0" * len(digest))
@@ -123,11 +123,11 @@ class AccessControl:
         self.denied += 1
         return NO_PERM
 
-    def _look_again(self) -> None:
+    def _reload_if_due(self) -> None:
         now_s = self._time_s()
-        if now_s < self._looked_at_s + _LOOK_AGAIN_S:
+        if now_s < self._checked_at_s + _RELOAD_INTERVAL_S:
             return
-        self._looked_at_s = now_s
+        self._checked_at_s = now_s
         seen = _fingerprint(self._path)
         if seen == self._seen:
             return

@@ -21,7 +21,7 @@ _PATIENCE_S = 2.0
 _T = TypeVar("_T")
 
 
-class StoreOrders:
+class AdminCommands:
     """The orders that one node takes. One that does not lead the directory answers 409 and names who does."""
 
     def __init__(

@@ -13,13 +13,13 @@ from faultlab.contract.sharding import ShardsConfig
 from faultlab.raft.kv.commands import COMMANDS, prepare
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind
+from faultlab.sharding.events import EventEmitter
 
 from ..placement.intervals import Interval, intersection
 from ..placement.partition import first_map
 from ..placement.shard_map import DIRECTORY, GroupId, Move, Scattered, ShardMap
 from ..placement.space import behind_all
 from ..store import steps
-from ..telling import Teller
 from . import changes
 from .maps import Maps, encode_map
 
@@ -35,11 +35,11 @@ Ask = Callable[[GroupId, Kind, bytes, Callable[[Result], None]], None]
 class Controller:
     """Of one node; it acts while that leads the directory."""
 
-    def __init__(self, config: ShardsConfig, maps: Maps, ask: Ask, teller: Teller) -> None:
+    def __init__(self, config: ShardsConfig, maps: Maps, ask: Ask, emitter: EventEmitter) -> None:
         self._config = config
         self._maps = maps
         self._ask = ask
-        self._teller = teller
+        self._emitter = emitter
         self._writing = False
         self._founded: set[GroupId] = set()
         """Groups that are known to have their first places."""
@@ -47,7 +47,7 @@ class Controller:
         """Moves that their sources are known to have begun."""
         self._known: dict[GroupId, int] = {}
         """By group: the version of the map that it requires, as far as this node has seen to it."""
-        self._told = 0
+        self._reported_version = 0
         """The number of the latest move whose beginning was told."""
         self._asked: set[GroupId] = set()
         """Whose answer is awaited."""
@@ -79,29 +79,29 @@ class Controller:
         """Whether a change of the map may be asked for."""
         return not self._writing
 
-    def tell_changes(self, new: ShardMap) -> None:
+    def emit_changes(self, new: ShardMap) -> None:
         """The map has changed, and this node leads the directory."""
-        self._teller.tell("MapChanged", f"has version {new.version} of the map", "detail", index=new.version)
+        self._emitter.emit("MapChanged", f"has version {new.version} of the map", "detail", index=new.version)
         for move in new.moves:
-            if move.id > self._told:
-                self._told = move.id
+            if move.id > self._reported_version:
+                self._reported_version = move.id
                 message = f"begins {describe(move)}: {move.reason or 'no reason given'}"
-                self._teller.tell("MoveBegun", message, index=move.id, detail=move.kind)
+                self._emitter.emit("MoveBegun", message, index=move.id, detail=move.kind)
 
-    def change(self, new: ShardMap, told: Callable[[bool], None]) -> bool:
-        """Makes this the map; then `told(whether it is)`. False where another change is under way: ask
+    def change(self, new: ShardMap, on_done: Callable[[bool], None]) -> bool:
+        """Makes this the map; then `on_done(whether it is)`. False where another change is under way: ask
         again."""
         if self._writing:
             return False
         old = self._maps.current
         assert old is not None
         encoded = encode_map(new)
-        self._write("CAS", [encode_map(old), encoded], encoded, told)
+        self._write("CAS", [encode_map(old), encoded], encoded, on_done)
         return True
 
-    def scatter(self, rule: Scattered, told: Callable[[str], None]) -> None:
+    def scatter(self, rule: Scattered, on_done: Callable[[str], None]) -> None:
         """Sets the rule if none of its keys is there yet, as such a key could then be written in two places;
-        `told(why not)`, which is empty once the rule is set."""
+        `on_done(why not)`, which is empty once the rule is set."""
         current = self._maps.current
         assert current is not None
         keys = (Interval(rule.first, behind_all(rule.prefix)),)
@@ -111,7 +111,7 @@ class Controller:
             if intersection(current.places_of(shard), keys)
         }
         if not groups.isdisjoint(changes.busy_groups(current)):
-            told("their shard takes part in a move")
+            on_done("their shard takes part in a move")
             return
         answers: list[Result] = []
 
@@ -120,11 +120,11 @@ class Controller:
             if len(answers) < len(groups):
                 return
             if any(answers):
-                told("some of these keys are there already, or a shard did not answer")
+                on_done("some of these keys are there already, or a shard did not answer")
             elif self._maps.current is not current or not self.change(
-                changes.set_rule(current, rule), lambda changed: told("" if changed else OTHER_CHANGE)
+                changes.set_rule(current, rule), lambda changed: on_done("" if changed else OTHER_CHANGE)
             ):
-                told(OTHER_CHANGE)
+                on_done(OTHER_CHANGE)
 
         for group in groups:
             self._ask(group, Kind.READ, steps.count(*keys[0], False), answered)
@@ -140,7 +140,7 @@ class Controller:
         encoded = encode_map(first)
         self._write("SETNX", [encoded], encoded, lambda _: None)
 
-    def _write(self, name: str, values: list[bytes], encoded: bytes, told: Callable[[bool], None]) -> None:
+    def _write(self, name: str, values: list[bytes], encoded: bytes, on_done: Callable[[bool], None]) -> None:
         command = prepare(COMMANDS[name], [name.encode(), MAP_KEY, *values], "")
         assert isinstance(command, bytes)
         self._writing = True
@@ -149,7 +149,7 @@ class Controller:
             self._writing = False
             if result == 1:
                 self._maps.take(encoded, spread=True)
-            told(result == 1)
+            on_done(result == 1)
 
         self._ask(DIRECTORY, Kind.WRITE, command, written)
 
@@ -208,13 +208,13 @@ class Controller:
         if current is None or all(other.id != move.id for other in current.moves):
             return
 
-        def told(changed: bool) -> None:
+        def on_done(changed: bool) -> None:
             if not changed:
                 return
             self._begun.discard(move.id)
-            self._teller.tell(event, f"says that {describe(move)} {what}", index=move.id, detail=move.kind)
+            self._emitter.emit(event, f"says that {describe(move)} {what}", index=move.id, detail=move.kind)
 
-        self.change(how(current, move), told)
+        self.change(how(current, move), on_done)
 
     def _ask_once(self, group: GroupId, kind: Kind, command: bytes, then: Callable[[Result], None]) -> None:
         if group in self._asked:

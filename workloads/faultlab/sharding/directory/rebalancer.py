@@ -16,14 +16,14 @@ from faultlab.sharding.directory.actions import act, next_by_plan
 from faultlab.sharding.directory.changes import NotNow
 from faultlab.sharding.directory.controller import OTHER_CHANGE, Controller
 from faultlab.sharding.directory.loads import Loads
+from faultlab.sharding.events import EventEmitter
 from faultlab.sharding.mitigator.contract import Decision, HotSpot, NodeSample, SetRule
 from faultlab.sharding.placement.shard_map import Scattered, ShardMap
-from faultlab.sharding.telling import Teller
 
 Spot: TypeAlias = tuple[HotSpotKind, str]
 """Its kind and where it is."""
 
-LOOK_S = 0.5
+INTERVAL_S = 0.5
 """Between two looks at the loads."""
 PICTURE_S = 1.0
 KEPT_DECISIONS = 20
@@ -31,7 +31,7 @@ POPULAR_SHARE = 0.1
 """Of all operations: a key with at least this much is worth mentioning."""
 
 
-class Looks(Protocol):
+class Planner(Protocol):
     """The mitigator."""
 
     settings: Mitigation
@@ -42,28 +42,28 @@ class Looks(Protocol):
         """Those that stand."""
         ...
 
-    def look(self, now_s: float, shard_map: ShardMap, samples: Sequence[NodeSample]) -> list[Decision]:
+    def evaluate(self, now_s: float, shard_map: ShardMap, samples: Sequence[NodeSample]) -> list[Decision]:
         """What to do now."""
         ...
 
 
-class Thermostat:
+class Rebalancer:
     """Of one node; it acts while that leads the directory."""
 
     def __init__(
         self,
         controller: Controller,
         loads: Loads,
-        teller: Teller,
-        make: Callable[[Mitigation, int], Looks],
+        emitter: EventEmitter,
+        make: Callable[[Mitigation, int], Planner],
     ) -> None:
         """`make`: a mitigator with these settings, where so many followers answer reads in any case."""
         self._controller = controller
         self._loads = loads
-        self._teller = teller
+        self._emitter = emitter
         self._make = make
-        self._mitigator: Looks | None = None
-        self._next_look_s = self._next_picture_s = 0.0
+        self._mitigator: Planner | None = None
+        self._next_evaluation_s = self._next_picture_s = 0.0
         self.decisions: deque[DecisionStatus] = deque(maxlen=KEPT_DECISIONS)
         """The latest, the newest last."""
 
@@ -75,24 +75,26 @@ class Thermostat:
         """For the directory's leader, whenever time passes."""
         if now_s >= self._next_picture_s:
             self._next_picture_s = now_s + PICTURE_S
-            self._tell_loads(now_s)
+            self._emit_loads(now_s)
         planned = next_by_plan(current, self._loads.by_shard(now_s) or None)
         if planned is not current:
             self._controller.change(planned, lambda _: None)
-        elif now_s >= self._next_look_s:
-            self._next_look_s = now_s + LOOK_S
-            self._look(now_s, current)
+        elif now_s >= self._next_evaluation_s:
+            self._next_evaluation_s = now_s + INTERVAL_S
+            self._evaluate(now_s, current)
 
-    def _tell_loads(self, now_s: float) -> None:
+    def _emit_loads(self, now_s: float) -> None:
         picture = self._loads.picture(now_s)
         busiest = max(picture.nodes, key=picture.nodes.__getitem__, default=None)
         if busiest is not None:
             message = (
                 f"sees that {busiest} is the busiest node, with {picture.nodes[busiest]:.0f} operations/s"
             )
-            self._teller.tell("LoadSeen", message, "checkpoint", detail=msgspec.json.encode(picture).decode())
+            self._emitter.emit(
+                "LoadSeen", message, "checkpoint", detail=msgspec.json.encode(picture).decode()
+            )
 
-    def _look(self, now_s: float, current: ShardMap) -> None:
+    def _evaluate(self, now_s: float, current: ShardMap) -> None:
         settings = current.mitigation
         if settings.mode == "off":
             self._mitigator = None
@@ -103,8 +105,8 @@ class Thermostat:
         mitigator = self._mitigator
         mitigator.settings, mitigator.readers = settings, current.readers
         before = {(spot.kind, spot.where): spot for spot in mitigator.hot_spots}
-        decisions = mitigator.look(now_s, current, self._loads.samples(now_s))
-        self._tell_spots(now_s, before, {(spot.kind, spot.where): spot for spot in mitigator.hot_spots})
+        decisions = mitigator.evaluate(now_s, current, self._loads.samples(now_s))
+        self._emit_spots(now_s, before, {(spot.kind, spot.where): spot for spot in mitigator.hot_spots})
         new = current
         done: list[Decision] = []
         for decision in decisions:
@@ -122,15 +124,15 @@ class Thermostat:
         if new is not current:
             self._controller.change(new, lambda changed: self._changed(done, changed))
 
-    def _tell_spots(self, now_s: float, before: Mapping[Spot, HotSpot], now: Mapping[Spot, HotSpot]) -> None:
+    def _emit_spots(self, now_s: float, before: Mapping[Spot, HotSpot], now: Mapping[Spot, HotSpot]) -> None:
         for key in now.keys() - before.keys():
             spot = now[key]
             cause = "" if spot.kind == "node" else f" because of {spot.where}"
             message = f"says that {spot.node} is a hot spot{cause}: it carries {spot.heat:.2f} times the mean"
-            self._teller.tell("HotSpotFound", message, detail=spot.where)
+            self._emitter.emit("HotSpotFound", message, detail=spot.where)
         for key in before.keys() - now.keys():
             message = f"says that {describe_relief(before[key], self._loads, now_s)}"
-            self._teller.tell("HotSpotGone", message, detail=key[1])
+            self._emitter.emit("HotSpotGone", message, detail=key[1])
 
     def _scattered(self, decision: Decision, why_not: str) -> None:
         self._write_down(decision, acted=not why_not, why=why_not)
@@ -142,8 +144,8 @@ class Thermostat:
     def _write_down(self, decision: Decision, *, acted: bool, why: str = "") -> None:
         what = f"{decision.what} ({why})" if why else decision.what
         kind = "CureEnded" if decision.spot is None else "CureApplied" if acted else "CureRefused"
-        self._teller.tell(kind, f"decides: {what}", detail=decision.cure)
-        self.decisions.append(DecisionStatus(self._teller.clock.wall_time(), decision.cure, what, acted))
+        self._emitter.emit(kind, f"decides: {what}", detail=decision.cure)
+        self.decisions.append(DecisionStatus(self._emitter.clock.wall_time(), decision.cure, what, acted))
 
 
 def describe_relief(spot: HotSpot, loads: Loads, now_s: float) -> str:

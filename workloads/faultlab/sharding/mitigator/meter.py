@@ -20,7 +20,7 @@ from .space_saving import SpaceSaving, merged
 
 WINDOW_S = 3.0
 SHORTEST_SLICE_S = 0.25
-LOOKED_AT = 500
+SAMPLE_SIZE = 500
 """Operations in a slice after which half as many are looked at."""
 KEYS = 128
 """Counters of Space-Saving."""
@@ -55,7 +55,7 @@ class _Slice:
     def __init__(self, began_s: float) -> None:
         self.began_s = self.ended_s = began_s
         self.refused = 0
-        self.looked_at = 0
+        self.sampled = 0
         self.cpu_s = 0.0
         self.shards: dict[ShardId, _Tally] = {}
         self.keys: SpaceSaving[tuple[ShardId, bytes, bool]] = SpaceSaving(KEYS)
@@ -85,11 +85,11 @@ class Meter:
         is that of key and value in bytes.
         """
         if self.is_due():
-            self.look(shard, key, place, reads, size)
+            self.record(shard, key, place, reads, size)
 
     def is_due(self) -> bool:
         """In place of `count`, where it costs something to know what that wants: one more operation was
-        served. True: this one is to be told to `look` at once."""
+        served. True: this one is to be told to `record` at once."""
         self._skip -= 1
         return not self._skip
 
@@ -113,7 +113,7 @@ class Meter:
         while self._window[0].ended_s <= now_s - WINDOW_S:
             self._window.popleft()
         operations = sum(tally.reads + tally.writes for tally in done.shards.values())
-        self._each = max(1, round(operations / LOOKED_AT))
+        self._each = max(1, round(operations / SAMPLE_SIZE))
         self._slice = _Slice(now_s)
         self._frontiers = {shard: each for shard, each in self._frontiers.items() if shard in keys}
         for frontier in self._frontiers.values():
@@ -121,7 +121,7 @@ class Meter:
         self._latest = self._sum_up(keys)
         return self._latest
 
-    def look(self, shard: ShardId, key: bytes, place: bytes, reads: bool, size: int) -> None:
+    def record(self, shard: ShardId, key: bytes, place: bytes, reads: bool, size: int) -> None:
         """What `count` would have been told of an operation that `is_due`."""
         now = self._slice
         tally = now.shards.get(shard)
@@ -145,8 +145,8 @@ class Meter:
                 tally.ahead[series] = ahead + weight, max(highest, key[:LONGEST_KEY])
         if len(key) <= LONGEST_KEY:
             now.keys.add((shard, key, reads), weight)
-        now.looked_at += 1
-        if now.looked_at % LOOKED_AT == 0:
+        now.sampled += 1
+        if now.sampled % SAMPLE_SIZE == 0:
             self._each *= 2
         # Distances vary, up to twice the mean: of a load that comes in rounds not always the same key is met.
         self._skip = 1 if self._each == 1 else 1 + int(self._random() * (2 * self._each - 1))

@@ -1,8 +1,8 @@
 """Finds hot spots and says what to do about them. It does nothing itself: `observe` decides as `act` does.
 
-Call `look` once or twice a second with the latest sample of every node that is alive. A node becomes a hot
-spot with `hot_at` times the mean, if that lasts, and is treated until it is below `cool_at`; each look brings
-at most one thing to do. What was decided is counted as done until the samples show it.
+Call `evaluate` once or twice a second with the latest sample of every node that is alive. A node becomes a
+hot spot with `hot_at` times the mean, if that lasts, and is treated until it is below `cool_at`; each look
+brings at most one thing to do. What was decided is counted as done until the samples show it.
 """
 
 from collections.abc import Iterable
@@ -49,7 +49,7 @@ class _Case:
     """Until these show nobody can tell how much of the heat is left."""
     stuck_s: float | None = None
     """Since when there is nothing to do."""
-    said_s: float | None = None
+    reported_s: float | None = None
     """When that was last said."""
 
 
@@ -72,7 +72,7 @@ class Mitigator:
         cases = sorted(self._cases.values(), key=lambda case: -case.spot.heat)
         return tuple(case.found._replace(heat=case.spot.heat) for case in cases)
 
-    def look(self, now_s: float, shard_map: ShardMap, samples: Iterable[NodeSample]) -> list[Decision]:
+    def evaluate(self, now_s: float, shard_map: ShardMap, samples: Iterable[NodeSample]) -> list[Decision]:
         """What to do now. Mostly nothing."""
         if self.settings.mode == "off":
             self._cases.clear()
@@ -149,16 +149,16 @@ class Mitigator:
             now_s - case.stuck_s < HOPELESS_S
             or spot.heat < settings.hot_at
             or case.actions
-            or (case.said_s is not None and now_s - case.said_s < SAY_AGAIN_S)
+            or (case.reported_s is not None and now_s - case.reported_s < SAY_AGAIN_S)
             or not self._restraint.has_moves_left(now_s, settings.moves_per_minute)
         ):
             return None
-        case.said_s = now_s
+        case.reported_s = now_s
         return Decision(spot, None, None, regret(spot, picture, settings))
 
     def _undo(self, now_s: float, picture: Picture) -> list[Decision]:
         """Back to normal, one thing at a time, and nothing that would be a reversal."""
-        idle = self._normal.look(now_s, picture, self.settings.cool_at, self.readers)
+        idle = self._normal.evaluate(now_s, picture, self.settings.cool_at, self.readers)
         for each in () if self._cases else idle:
             if self._restraint.takes_back(each.action, now_s):
                 continue

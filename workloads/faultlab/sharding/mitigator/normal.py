@@ -39,7 +39,7 @@ class Normal:
         """It was split for its heat, and this is the new one."""
         self._split_from[new] = shard
 
-    def look(self, now_s: float, picture: Picture, cool_at: float, readers: int) -> list[Relief]:
+    def evaluate(self, now_s: float, picture: Picture, cool_at: float, readers: int) -> list[Relief]:
         """What has not been needed for FOR_S. `readers`: so many followers of each shard read anyway."""
         shards = picture.map.shards
         self._split_from = {

@@ -141,10 +141,10 @@ class Picture:
 
     def _take(self, sample: NodeSample) -> None:
         factor = (sample.served + sample.refused) / sample.served if sample.served else 1.0
-        for told in sample.shards:
-            if told.shard not in self.map.shards:
+        for reported in sample.shards:
+            if reported.shard not in self.map.shards:
                 continue
-            shard = _times(told, factor)
+            shard = _times(reported, factor)
             self._reads[shard.shard] = self.reads(shard.shard) + shard.reads
             for key in shard.hot:
                 self._reads_of[key.key] = self.reads_of(key.key) + key.reads

@@ -45,9 +45,9 @@ class SpaceSaving(Generic[Item]):
         if len(self._counts) < self._counters:
             return 0
         while True:
-            told, seen, item = self._lightest[0]
+            recorded, seen, item = self._lightest[0]
             count = self._counts[item]
-            if count == told:
+            if count == recorded:
                 return count
             heapreplace(self._lightest, (count, seen, item))
 

@@ -7,6 +7,7 @@ import msgspec
 
 from faultlab.raft.core.configuration import Configuration
 from faultlab.runtime.errors import ProtocolError
+from faultlab.sharding.events import EventEmitter
 
 from ..directory.controller import Controller
 from ..directory.loads import STALE_S, Loads
@@ -15,7 +16,6 @@ from ..groups.ledger import Founding
 from ..groups.links import CONTROL
 from ..groups.member import GroupMember, Shared
 from ..placement.shard_map import DIRECTORY, GroupId, ShardMap
-from ..telling import Teller
 from ..versions import version_problem
 from .admission import admission_problem, admit
 from .disks import is_replacement
@@ -53,7 +53,7 @@ class Rejoin:
     maps: Maps
     controller: Controller
     loads: Loads
-    teller: Teller
+    emitter: EventEmitter
     version_of: Callable[[str], int | None]
     _postponed: str | None = None
     _requested_s: dict[str, float] = field(default_factory=dict)
@@ -124,7 +124,7 @@ class Rejoin:
                 self._consider(peer, message)
             case _Postponed(reason) if reason != self._postponed and not self.admitted:
                 self._postponed = reason
-                self.teller.tell("ReplacementBlocked", f"has lost its disk and cannot rejoin yet: {reason}")
+                self.emitter.emit("ReplacementBlocked", f"has lost its disk and cannot rejoin yet: {reason}")
             case _KnownDisks(disks):
                 for name, uuid in disks.items():
                     self.remember(name, uuid)
@@ -156,7 +156,7 @@ class Rejoin:
         def changed(done: bool) -> None:
             if done:
                 message = f"admits {node} with a new disk: it votes again once it has copied its shards"
-                self.teller.tell("NodeReplaced", message, index=current.version + 1, detail=node)
+                self.emitter.emit("NodeReplaced", message, index=current.version + 1, detail=node)
 
         self.controller.change(admit(current, node, request.disk), changed)
 

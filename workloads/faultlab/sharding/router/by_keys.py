@@ -161,5 +161,5 @@ class ByKeys:
         if not self._failures:
             return PUT_TOGETHER[self._op](self._words, self._answers)
         asked = len(self._answers) + len(self._failures)
-        tell = read_failed if self._kind is Kind.READ else write_failed
-        return tell(self._failures, asked)
+        describe_failure = read_failed if self._kind is Kind.READ else write_failed
+        return describe_failure(self._failures, asked)

@@ -12,17 +12,17 @@ import msgspec
 
 from faultlab.runtime.resp.handler import CommandSpec, Kind, Slot
 from faultlab.sharding.commands import COMMANDS, confine, prepare
-from faultlab.sharding.router.cross_shard import Wide
+from faultlab.sharding.router.cross_shard import CrossShardCommand
 from faultlab.sharding.router.keys import first_key
 from faultlab.sharding.router.scans.listing import SUM_UP
-from faultlab.sharding.router.scatter_gather import Gatherer
+from faultlab.sharding.router.scatter_gather import ScatterGather
 
 Sections = dict[str, dict[str, object]]
 
 _decode = msgspec.msgpack.Decoder(list).decode
 
 
-class Door:
+class ClientEndpoint:
     """For everybody."""
 
     commands: Mapping[str, CommandSpec] = {
@@ -31,11 +31,11 @@ class Door:
     }
     """The router retries each request by itself during a move or an election, so writes can change order."""
 
-    def __init__(self, gatherer: Gatherer, info: Callable[[], Sections]) -> None:
+    def __init__(self, scatter_gather: ScatterGather, info: Callable[[], Sections]) -> None:
         """`info()`: what INFO tells of this node."""
-        self._gatherer = gatherer
-        self._topology = gatherer.topology
-        self._submit_alone = gatherer.router.submit
+        self._scatter_gather = scatter_gather
+        self._topology = scatter_gather.topology
+        self._submit_alone = scatter_gather.router.submit
         self._info = info
 
     def prepare(self, spec: CommandSpec, args: list[bytes], user: str) -> bytes | str:
@@ -56,8 +56,8 @@ class Door:
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
         """As `Handler.submit`."""
-        if type(command) is Wide:
-            self._gatherer.submit(kind, command, slot)
+        if type(command) is CrossShardCommand:
+            self._scatter_gather.submit(kind, command, slot)
         else:
             self._submit_alone(kind, command, first_key(command), slot)
 
@@ -66,25 +66,25 @@ class Door:
         return {**self._info(), "Cluster": {"cluster_enabled": int(self._topology.speaks_slots)}}
 
 
-class MapDoor(Door):
+class RedirectingEndpoint(ClientEndpoint):
     """For clients that keep a map."""
 
     _replica_reads = False
     """The client has sent READONLY. Otherwise a replica could answer a read ahead of a redirected write."""
 
-    def for_connection(self) -> "MapDoor":
+    def for_connection(self) -> "RedirectingEndpoint":
         """As `PerConnection.for_connection`."""
-        return MapDoor(self._gatherer, self._info)
+        return RedirectingEndpoint(self._scatter_gather, self._info)
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
         """As `Handler.submit`."""
         if not self._topology.speaks_slots:
             key = None
-        elif type(command) is Wide:
+        elif type(command) is CrossShardCommand:
             args = _decode(command)
             op = args[0]
             if op in SUM_UP:
-                self._gatherer.node_keys.submit(args, slot)
+                self._scatter_gather.node_keys.submit(args, slot)
                 return
             if op in (b"READONLY", b"READWRITE"):
                 self._replica_reads = op == b"READONLY"

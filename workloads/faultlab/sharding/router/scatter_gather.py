@@ -14,12 +14,12 @@ from faultlab.sharding.placement.intervals import EVERYTHING, Interval
 from faultlab.sharding.placement.space import PLACES, SLOTS, Space
 from faultlab.sharding.router import cluster
 from faultlab.sharding.router.by_keys import ByKeys, Shards, Word
-from faultlab.sharding.router.cross_shard import Wide
+from faultlab.sharding.router.cross_shard import CrossShardCommand
 from faultlab.sharding.router.router import Router
 from faultlab.sharding.router.scans import listing
 from faultlab.sharding.router.scans.node_keys import NodeKeys
-from faultlab.sharding.router.scans.range_commands import Between
-from faultlab.sharding.router.scans.shard_scan import Answers, Survey, Territories
+from faultlab.sharding.router.scans.range_commands import RangeCommands
+from faultlab.sharding.router.scans.shard_scan import Answers, OwnedRanges, ShardScan
 from faultlab.sharding.router.topology import Topology
 
 _decode = msgspec.msgpack.Decoder(list).decode
@@ -31,7 +31,7 @@ COUNT_IN_SLOT: Final = b"COUNTKEYSINSLOT"
 """The subcommand of CLUSTER that looks into a slot."""
 
 
-class Gatherer:
+class ScatterGather:
     """Of one node."""
 
     def __init__(self, node: str, router: Router, maps: Maps, timer: Timer) -> None:
@@ -41,10 +41,10 @@ class Gatherer:
         self._maps = maps
         self._timer = timer
         self._shards = Shards(router, maps, timer.time)
-        self._territories = Territories(maps)
-        self._between = Between(self.survey, self._shards)
+        self._owned_ranges = OwnedRanges(maps)
+        self._range_commands = RangeCommands(self.survey, self._shards)
 
-    def submit(self, kind: Kind, command: Wide, slot: Slot) -> None:
+    def submit(self, kind: Kind, command: CrossShardCommand, slot: Slot) -> None:
         """A request that commands.py has prepared."""
         args = _decode(command)
         op = args[0]
@@ -53,11 +53,11 @@ class Gatherer:
         elif type(op) is int:
             ByKeys(self._shards, kind, op, words_of(args), slot).start()
         elif op == b"CLUSTER":
-            self._tell_map(args[1:], slot)
+            self._answer_cluster(args[1:], slot)
         elif op in CONNECTION_MODES:
             slot.resolve("+OK", None, None)
         else:
-            self._between.submit(args, slot)
+            self._range_commands.submit(args, slot)
 
     def _list(self, args: list[Any], slot: Slot) -> None:
         """DBSIZE, KEYS and SCAN."""
@@ -66,12 +66,12 @@ class Gatherer:
         if not book.counters and not book.scattered:
             self._survey(EVERYTHING[0], listing.ask_shard(args, shards), slot, sum_up)
         elif args[0] == Op.DBSIZE:
-            self._between.submit([b"COUNT", b"", None, 0, False, False, None], slot)
+            self._range_commands.submit([b"COUNT", b"", None, 0, False, False, None], slot)
         else:
             asked = listing.ask_shard(listing.without_names(args), shards)
             self._survey(EVERYTHING[0], asked, slot, lambda found: listing.renamed(args, sum_up(found)))
 
-    def _tell_map(self, args: list[Any], slot: Slot) -> None:
+    def _answer_cluster(self, args: list[Any], slot: Slot) -> None:
         if args[0] != COUNT_IN_SLOT or not self.topology.speaks_slots:
             slot.resolve(cluster.answer(self.topology, args), None, None)
             return
@@ -86,7 +86,7 @@ class Gatherer:
 
     def survey(self, region: Interval, command: bytes, then: Callable[[Answers | str], None]) -> None:
         """Has every shard that has some of the region answer; then the answers, or an error line."""
-        Survey(self.router, self._maps, self._timer, self._territories, region, command, then).go_on()
+        ShardScan(self.router, self._maps, self._timer, self._owned_ranges, region, command, then).go_on()
 
     def _survey(
         self, region: Interval, command: bytes, slot: Slot, answer: Callable[[Answers], Result]

@@ -89,7 +89,7 @@ class Topology:
         group = self._maps.group_of(key)
         if current is None or group is None or self._router.book.has(key):
             return None
-        told, leader = "-MOVED", self._router.leader_of(group)
+        redirect, leader = "-MOVED", self._router.leader_of(group)
         where = current.shards[self._maps.shard_of(key)]
         # A replica that knows no leader keeps the request: replicas that guess would redirect in circles.
         if self.node not in where.nodes:
@@ -99,12 +99,12 @@ class Topology:
             if any(self._router.serves(move.target_group, place) for move in current.moves):
                 return None
             if leader == self.node:
-                told, leader = "-ASK", self._who_took(current, group, place)
+                redirect, leader = "-ASK", self._who_took(current, group, place)
         if leader is None or leader == self.node or (reads and self._answers_reads(group)):
             return None
         address = self.address(leader) if self._router.reaches(leader) else None
         # Without brackets around IPv6, as Redis has it: clients cut at the last colon and dial the rest.
-        return None if address is None else f"{told} {current.space.slot(key)} {address[0]}:{address[1]}"
+        return None if address is None else f"{redirect} {current.space.slot(key)} {address[0]}:{address[1]}"
 
     def _who_took(self, current: ShardMap, group: GroupId, place: bytes) -> str | None:
         """Who leads the group that has a place already which the map still gives to this node's. None for a

@@ -16,7 +16,7 @@ from ..placement.intervals import Intervals
 from ..placement.shard_map import GroupId
 from . import steps
 from .items import bytes_of
-from .ownership import Giving, territory
+from .ownership import Giving, key_filter
 from .rules import Rule
 from .shard_store import ShardStore
 from .steps import Item
@@ -43,7 +43,7 @@ class Pace(msgspec.Struct, frozen=True):
     part_keys: int = 1000
     """What one part has at most, or one command's keys where these are more."""
     few_changes: int = 100
-    """So many are left for the short stop."""
+    """So many are left for the cutover pause."""
     chunk_bytes: int = 512 * 1024
     """A longer part is sent in chunks of this size."""
 
@@ -251,7 +251,7 @@ class Mover:
         """What the target does not know yet, the oldest first and one part at most; up to which index that
         is, and whether it is all."""
         # In a split, keys that stay are noted too.
-        moves = territory(self._store.ownership.space, giving.places)
+        moves = key_filter(self._store.ownership.space, giving.places)
         changed = sorted(
             (index, key) for key, index in giving.changed.items() if index > since and moves(key)
         )

@@ -91,7 +91,7 @@ def decode_ownership(data: bytes) -> Ownership:
     return _decoder.decode(data)
 
 
-def territory(space: Space, places: Intervals) -> Callable[[bytes], bool]:
+def key_filter(space: Space, places: Intervals) -> Callable[[bytes], bool]:
     """Whether a key lies in these places: made once for each change, as every command asks."""
     if space.kind == "keys":
         return lambda key: holds(places, key)

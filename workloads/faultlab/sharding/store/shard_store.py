@@ -24,7 +24,7 @@ from ..placement.shard_map import GroupId
 from ..placement.space import Space
 from .chunks import ChunkBuffer
 from .items import item_of, put_item
-from .ownership import Giving, Ownership, Taking, decode_ownership, encode_ownership, territory
+from .ownership import Giving, Ownership, Taking, decode_ownership, encode_ownership, key_filter
 from .rules import Rule
 from .steps import FIRST_STEP, Item, Step
 
@@ -78,7 +78,7 @@ class ShardStore(KeyValueStore):
         self._on_change = on_change
         self._rule = rule
         self._knows = knows
-        self._owns = territory(space, ())
+        self._owns = key_filter(space, ())
         self._chunks = ChunkBuffer()
         self._steps: dict[int, Callable[..., Result]] = {
             Step.FOUND: self._found,
@@ -123,7 +123,7 @@ class ShardStore(KeyValueStore):
         super().become(frozen)
         self._chunks.restore_from(self._data)
         self.ownership = ownership
-        self._settle_territory()
+        self._update_owned_ranges()
 
     def _frozen(self, *, with_sessions: bool) -> FrozenStore:
         frozen = super()._frozen(with_sessions=with_sessions)
@@ -164,7 +164,7 @@ class ShardStore(KeyValueStore):
 
     def keys_in(self, places: Intervals, after: bytes | None) -> list[bytes]:
         """The keys in these places, behind `after`, the last one first."""
-        inside = territory(self.ownership.space, places)
+        inside = key_filter(self.ownership.space, places)
         return sorted((k for k in self._data if (after is None or k > after) and inside(k)), reverse=True)
 
     def item(self, key: bytes) -> Item:
@@ -215,12 +215,12 @@ class ShardStore(KeyValueStore):
         """These places are the shard's from now on, or no longer."""
         before = self.ownership.owned
         self.ownership.owned = union(before, places) if owned else difference(before, places)
-        self._settle_territory()
+        self._update_owned_ranges()
         if self._on_change is not None:
             self._on_change(move, places, owned)
 
-    def _settle_territory(self) -> None:
-        self._owns = territory(self.ownership.space, self.ownership.owned)
+    def _update_owned_ranges(self) -> None:
+        self._owns = key_filter(self.ownership.space, self.ownership.owned)
 
     def _drop_guests(self) -> None:
         owns, data = self._owns, self._data
@@ -360,19 +360,19 @@ class ShardStore(KeyValueStore):
         return [b"unknown"]
 
     def _range(self, start: bytes, end: bytes | None, limit: int, values: bool) -> Result:
-        keys = nsmallest(min(limit, MAX_RANGE_KEYS), self._between(start, end))
+        keys = nsmallest(min(limit, MAX_RANGE_KEYS), self._range_commands(start, end))
         if not values:
             return list[Result](keys)
         return [part for key in keys for part in (key, _text(self._data[key]))]
 
     def _count(self, start: bytes, end: bytes | None, total: bool) -> Result:
-        keys = self._between(start, end)
+        keys = self._range_commands(start, end)
         if not total:
             return len(keys)
         numbers = [number for key in keys if (number := _number(self._data[key])) is not None]
         return [len(numbers), sum(numbers)]
 
-    def _between(self, start: bytes, end: bytes | None) -> list[bytes]:
+    def _range_commands(self, start: bytes, end: bytes | None) -> list[bytes]:
         owns = self._owns if self._has_guests else None
         return [
             key

@@ -10,12 +10,12 @@ from faultlab.raft.kv.store import KeyValueStore
 from faultlab.raft.storage.store import Recovered
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.resp.encoder import Result
+from faultlab.sharding.events import EventEmitter
 from faultlab.sharding.groups.group_storage import GroupStorage
 from faultlab.sharding.groups.ledger import Founding
 from faultlab.sharding.groups.shared_log import SharedLog
-from faultlab.sharding.node import ShardNode, Under
+from faultlab.sharding.node import NodeHost, ShardNode
 from faultlab.sharding.placement.shard_map import GroupId
-from faultlab.sharding.telling import Teller
 from faultlab.sim.raft.checks.instrumentation import WatchedStorage
 
 from ..trace import Recorder
@@ -29,13 +29,13 @@ class SimNode(ShardNode):
         self,
         config: ShardsConfig,
         name: str,
-        under: Under,
-        teller: Teller,
+        under: NodeHost,
+        emitter: EventEmitter,
         on_broken: Callable[[BaseException], None],
         observer: Observer,
     ) -> None:
         self._observer = observer
-        super().__init__(config, name, under, teller, on_broken)
+        super().__init__(config, name, under, emitter, on_broken)
 
     def _run_group(self, group: GroupId) -> None:
         super()._run_group(group)
@@ -97,14 +97,14 @@ class _GroupStorage(WatchedStorage):
         self._written(entries)
 
 
-class SimTeller(Teller):
+class TraceEmitter(EventEmitter):
     """Tells the trace instead of the lab."""
 
     def __init__(self, node: str, clock: Clock, incarnation: str, recorder: Recorder) -> None:
         super().__init__(node, clock, incarnation)
         self._recorder = recorder
 
-    def tell(self, kind: str, message: str, *_: Any, **__: Any) -> None:
-        """Records an event in the trace."""
+    def emit(self, kind: str, message: str, *_: Any, **__: Any) -> None:
+        """Writes the event to the trace."""
         del kind
         self._recorder.note("told", self.node, text=f"{self.node} {message}")

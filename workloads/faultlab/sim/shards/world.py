@@ -13,7 +13,7 @@ from faultlab.raft.storage.errors import StorageError
 from faultlab.runtime.resp.encoder import Result
 from faultlab.runtime.resp.handler import Kind, Slot
 from faultlab.sharding.groups.shared_log import SharedLog, SharedLogSettings, open_shared_log
-from faultlab.sharding.node import TICKS_PER_HEARTBEAT, ShardNode, Under
+from faultlab.sharding.node import TICKS_PER_HEARTBEAT, NodeHost, ShardNode
 from faultlab.sharding.placement.shard_map import DIRECTORY, GroupId
 from faultlab.sharding.replacement import disks
 from faultlab.sharding.router.keys import first_key
@@ -27,7 +27,7 @@ from ..world import World
 from .marks import MARKS
 from .observer import Observer
 from .options import Options
-from .watching import SimNode, SimTeller, WatchedLog
+from .watching import SimNode, TraceEmitter, WatchedLog
 
 CLUSTER = "simulated"
 DATA_DIR = Path("/data")
@@ -78,7 +78,7 @@ class ShardsWorld(World[ShardNode]):
         directory = disks.current_directory(machine.files, DATA_DIR, name)
         if list_if_there(machine.files, DATA_DIR / directory / SNAPSHOTS):
             self.marks.reach("node's snapshot read back")
-        teller = SimTeller(name, machine.clock, f"{name}/{process.life}", self.recorder)
+        emitter = TraceEmitter(name, machine.clock, f"{name}/{process.life}", self.recorder)
         try:
             log = open_shared_log(
                 machine.files,
@@ -90,7 +90,7 @@ class ShardsWorld(World[ShardNode]):
                 settings,
                 lambda: disks.disk_uuid(directory, f"{rng.getrandbits(128):032x}"),
             )
-            under = Under(
+            under = NodeHost(
                 cast("SharedLog", WatchedLog(log, name, self.observer)),
                 process,
                 machine.clock,
@@ -107,9 +107,9 @@ class ShardsWorld(World[ShardNode]):
                 ),
                 on_superseded=lambda: self.violated(name, f"promise: the only disk of {name} was retired"),
             )
-            process.uuid, process.known, process.watch = log.uuid, dict(log.known_peers), teller
+            process.uuid, process.known, process.watch = log.uuid, dict(log.known_peers), emitter
             process.node = SimNode(
-                self.config, name, under, teller, lambda error: self.broke(process, error), self.observer
+                self.config, name, under, emitter, lambda error: self.broke(process, error), self.observer
             )
         except (OSError, StorageError) as error:
             process.ended = True

@@ -20,7 +20,7 @@ Give: TypeAlias = Callable[[Result, Slot], None]
 """Answers a client with what is known here, as soon as the node's capacity allows."""
 
 
-class _Heard:
+class _Entry:
     """What became of one request."""
 
     __slots__ = ("asked_s", "result", "there", "waiting")
@@ -37,31 +37,31 @@ class Cache:
 
     def __init__(self, time_s: Callable[[], float]) -> None:
         self._time_s = time_s
-        self._heard: dict[bytes, _Heard] = {}
+        self._entries: dict[bytes, _Entry] = {}
 
     def read(self, command: bytes, for_s: float, slot: Slot, ask: Ask, give: Give) -> None:
         """Answers a read with what is at most `for_s` old."""
         now_s = self._time_s()
-        heard = self._heard.get(command)
-        if heard is not None and now_s - heard.asked_s <= for_s:
-            if heard.there:
-                give(heard.result, slot)
+        entry = self._entries.get(command)
+        if entry is not None and now_s - entry.asked_s <= for_s:
+            if entry.there:
+                give(entry.result, slot)
             else:
-                heard.waiting.append(slot)
+                entry.waiting.append(slot)
             return
-        heard = _Heard(now_s)
-        self._heard.pop(command, None)
-        self._heard[command] = heard
-        if len(self._heard) > MAX_ANSWERS:
-            del self._heard[next(iter(self._heard))]
+        entry = _Entry(now_s)
+        self._entries.pop(command, None)
+        self._entries[command] = entry
+        if len(self._entries) > MAX_ANSWERS:
+            del self._entries[next(iter(self._entries))]
 
         def answered(result: Result) -> None:
-            heard.result, heard.there = result, True
-            if is_error(result) and self._heard.get(command) is heard:
-                del self._heard[command]
+            entry.result, entry.there = result, True
+            if is_error(result) and self._entries.get(command) is entry:
+                del self._entries[command]
             slot.resolve(result, None, None)
-            waiting, heard.waiting = heard.waiting, []
-            in_time = self._time_s() - heard.asked_s <= for_s
+            waiting, entry.waiting = entry.waiting, []
+            in_time = self._time_s() - entry.asked_s <= for_s
             for other in waiting:
                 if in_time or is_error(result):
                     give(result, other)

@@ -104,12 +104,12 @@ class Counters:
     def _ask_whether_known(self, rule: SubSharded, now_s: float) -> None:
         router, question = self._shards.router, IF_KNOWN + _encode((Op.EXISTS, rule.key))
         servers = router.servers_of(rule.key)
-        unheard = set(servers)
+        pending = set(servers)
 
         def answered(server: str, result: Result) -> None:
             if not is_error(result):
-                unheard.discard(server)
-                if not unheard:
+                pending.discard(server)
+                if not pending:
                     self._known_s[rule] = now_s
 
         for server in servers:

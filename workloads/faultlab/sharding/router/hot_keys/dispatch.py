@@ -14,7 +14,7 @@ from faultlab.sharding.router.rule_book import KNOWING
 from faultlab.sharding.service import Service
 
 
-class Ruled:
+class HotKeyDispatcher:
     """Of one node."""
 
     def __init__(self, router: Router, maps: Maps, timer: Timer, service: Service) -> None:

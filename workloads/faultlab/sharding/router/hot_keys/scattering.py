@@ -47,5 +47,5 @@ def take(
         else:
             slot.resolve(result, None, None)
 
-    looks_twice = kind is Kind.READ or args[0] == Op.DEL
-    router.submit(kind, KNOWING + _encode(args), name, Then(answered) if looks_twice else slot)
+    tries_both = kind is Kind.READ or args[0] == Op.DEL
+    router.submit(kind, KNOWING + _encode(args), name, Then(answered) if tries_both else slot)

@@ -17,7 +17,7 @@ from faultlab.sharding.router.continuation import Then, is_error
 from faultlab.sharding.router.names import counters, original
 from faultlab.sharding.router.router import Router
 from faultlab.sharding.router.scans import listing
-from faultlab.sharding.router.scans.shard_scan import Answers, Survey, Territories
+from faultlab.sharding.router.scans.shard_scan import Answers, OwnedRanges, ShardScan
 from faultlab.sharding.router.topology import Topology
 
 
@@ -29,7 +29,7 @@ class NodeKeys:
         self._router = router
         self._maps = maps
         self._timer = timer
-        self._territories = Territories(maps)
+        self._owned_ranges = OwnedRanges(maps)
 
     def submit(self, args: list[Any], slot: Slot) -> None:
         """Answers a decoded DBSIZE, KEYS or SCAN."""
@@ -55,10 +55,10 @@ class NodeKeys:
             then(answers if isinstance(answers, str) else listing.SUM_UP[args[0]](answers))
 
         only = None if all_shards else self._topology.leads
-        groups = list(filter(only, self._territories.within(EVERYTHING[0])))
+        groups = list(filter(only, self._owned_ranges.within(EVERYTHING[0])))
         command = listing.ask_shard(args, len(groups))
-        Survey(
-            self._router, self._maps, self._timer, self._territories, EVERYTHING[0], command, answered, only
+        ShardScan(
+            self._router, self._maps, self._timer, self._owned_ranges, EVERYTHING[0], command, answered, only
         ).go_on()
 
     def _is_local(self, name: bytes) -> bool:

@@ -47,9 +47,9 @@ class InParts:
             parts = values[at : at + len(names)]
             at += len(names)
             weights = [_weight(value, total=total) for value in parts]
-            told = sum(weight for name, weight in zip(names, weights, strict=True) if inside.holds(name))
+            reported = sum(weight for name, weight in zip(names, weights, strict=True) if inside.holds(name))
             whole = sum(weights) if total else int(any(weights))
-            missing += (whole if inside.holds(key) else 0) - told
+            missing += (whole if inside.holds(key) else 0) - reported
         return missing
 
     def rows(self, values: Sequence[Any]) -> dict[bytes, bytes | None]:

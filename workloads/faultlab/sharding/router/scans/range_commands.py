@@ -24,11 +24,11 @@ NOT_CONFINED: Final = error_line(
     "NOPERM this user may only read keys with certain prefixes: give a START and an END within one of them"
 )
 
-Tell: TypeAlias = Callable[[Result, Collection[GroupId]], None]
+Respond: TypeAlias = Callable[[Result, Collection[GroupId]], None]
 """The answer, and who was asked for it."""
 
 
-class Between:
+class RangeCommands:
     """Of one node's clients."""
 
     def __init__(self, survey: Ask, shards: Shards) -> None:
@@ -40,22 +40,24 @@ class Between:
         name, start, end, limit, values, stats, prefixes = args
         current = self._shards.maps.current
 
-        def tell(result: Result, asked: Collection[GroupId]) -> None:
-            told = with_stats(self._shards.maps, result, asked) if stats and not is_error(result) else result
-            slot.resolve(told, None, None)
+        def respond(result: Result, asked: Collection[GroupId]) -> None:
+            response = (
+                with_stats(self._shards.maps, result, asked) if stats and not is_error(result) else result
+            )
+            slot.resolve(response, None, None)
 
         if current is None:
-            tell(unavailable_error(self._shards.maps, None), ())
+            respond(unavailable_error(self._shards.maps, None), ())
         elif prefixes is not None and not _within_one(start, end, prefixes):
-            tell(NOT_CONFINED, ())
+            respond(NOT_CONFINED, ())
         elif end is not None and start >= end:
-            tell([END, []] if name == b"RANGE" else 0, ())
+            respond([END, []] if name == b"RANGE" else 0, ())
         elif name == b"RANGE":
-            self._range(current.space, start, end, limit, values, tell)
+            self._range(current.space, start, end, limit, values, respond)
         else:
-            self._count(current.space, start, end, name == b"SUM", tell)
+            self._count(current.space, start, end, name == b"SUM", respond)
 
-    def _count(self, space: Space, start: bytes, end: bytes | None, total: bool, tell: Tell) -> None:
+    def _count(self, space: Space, start: bytes, end: bytes | None, total: bool, respond: Respond) -> None:
         asked: set[GroupId] = set()
 
         def counted(answers: Sequence[Any]) -> None:
@@ -66,19 +68,19 @@ class Between:
 
             def adjusted(parts: InParts, values: Sequence[Any]) -> None:
                 result = number + parts.count(values, start, end, total=total)
-                tell(result if abs(result) < 2**63 else TOO_LARGE, asked)
+                respond(result if abs(result) < 2**63 else TOO_LARGE, asked)
 
-            self._with_counters(space, adjusted, tell)
+            self._with_counters(space, adjusted, respond)
 
         def ask(piece: Interval, then: Callable[[Answers | str], None]) -> None:
             # With range partitioning keys are their own places.
             region = piece if space.kind == "keys" else EVERYTHING[0]
             self._survey(region, steps.count(piece.start, piece.end, total), then)
 
-        _all_of(pieces(space, self._shards.router.book, start, end), ask, counted, tell)
+        _all_of(pieces(space, self._shards.router.book, start, end), ask, counted, respond)
 
     def _range(
-        self, space: Space, start: bytes, end: bytes | None, limit: int, values: bool, tell: Tell
+        self, space: Space, start: bytes, end: bytes | None, limit: int, values: bool, respond: Respond
     ) -> None:
         def ask(piece: Interval, then: Callable[[Found | str], None]) -> None:
             RangeRead(self._survey, self._shards.maps, piece, limit, values, then).go_on()
@@ -93,10 +95,10 @@ class Between:
             ]
             page = page_of(columns, limit)
 
-            def adjusted(in_parts: InParts, told: Sequence[Any]) -> None:
+            def adjusted(in_parts: InParts, response: Sequence[Any]) -> None:
                 rows = {row[0]: row for row in page.rows if not is_made(row[0])}
                 inside = Interval(start, end if page.next is None else page.next)
-                for key, whole in in_parts.rows(told).items():
+                for key, whole in in_parts.rows(response).items():
                     if inside.holds(key):
                         rows.pop(key, None)
                         if whole is not None:
@@ -105,14 +107,14 @@ class Between:
                 if len(keys) > limit:
                     next_key = keys[limit]
                 cursor = END if next_key is None else cursor_at(next_key)
-                tell([cursor, [part for key in keys[:limit] for part in rows[key]]], asked)
+                respond([cursor, [part for key in keys[:limit] for part in rows[key]]], asked)
 
-            self._with_counters(space, adjusted, tell)
+            self._with_counters(space, adjusted, respond)
 
-        _all_of(wanted, ask, found, tell)
+        _all_of(wanted, ask, found, respond)
 
     def _with_counters(
-        self, space: Space, then: Callable[[InParts, Sequence[Any]], None], tell: Tell
+        self, space: Space, then: Callable[[InParts, Sequence[Any]], None], respond: Respond
     ) -> None:
         """Reads the counters that are kept in parts, if there are any."""
         parts = InParts(space, self._shards.router.book)
@@ -122,7 +124,7 @@ class Between:
 
         def read(result: Any) -> None:
             if is_error(result):
-                tell(result, ())
+                respond(result, ())
             else:
                 then(parts, result)
 
@@ -137,9 +139,9 @@ def _all_of(
     wanted: Sequence[Interval],
     ask: Callable[[Interval, Callable[[Any], None]], None],
     then: Callable[[Sequence[Any]], None],
-    tell: Tell,
+    respond: Respond,
 ) -> None:
-    """Asks for all pieces at once; `then` gets the answers in their order, `tell` the first error."""
+    """Asks for all pieces at once; `then` gets the answers in their order, `respond` the first error."""
     answers: dict[int, Any] = {}
 
     def answered(at: int, answer: Any) -> None:
@@ -150,7 +152,7 @@ def _all_of(
         if error is None:
             then([answers[at] for at in range(len(wanted))])
         else:
-            tell(error, ())
+            respond(error, ())
 
     for at, piece in enumerate(wanted):
         ask(piece, lambda answer, at=at: answered(at, answer))  # type: ignore[misc]

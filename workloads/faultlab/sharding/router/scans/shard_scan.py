@@ -27,7 +27,7 @@ _REST_S = 0.01
 Answers: TypeAlias = Mapping[GroupId, Result]
 
 
-class Territories:
+class OwnedRanges:
     """Which group has which places, by the latest map: kept, as a ring has a thousand of them."""
 
     def __init__(self, maps: Maps) -> None:
@@ -56,7 +56,7 @@ class _Part:
 
     __slots__ = ("_group", "_places", "_survey")
 
-    def __init__(self, survey: "Survey", group: GroupId, places: Intervals) -> None:
+    def __init__(self, survey: "ShardScan", group: GroupId, places: Intervals) -> None:
         self._survey = survey
         self._group = group
         self._places = places
@@ -67,7 +67,7 @@ class _Part:
         self._survey.answered(self._group, self._places, result)
 
 
-class Survey:
+class ShardScan:
     """One of them."""
 
     def __init__(
@@ -75,7 +75,7 @@ class Survey:
         router: Router,
         maps: Maps,
         timer: Timer,
-        territories: Territories,
+        owned_ranges: OwnedRanges,
         region: Interval,
         command: bytes,
         then: Callable[[Answers | str], None],
@@ -87,7 +87,7 @@ class Survey:
         self._router = router
         self._maps = maps
         self._timer = timer
-        self._territories = territories
+        self._owned_ranges = owned_ranges
         self._region = region
         self._command = command
         self._then = then
@@ -98,7 +98,7 @@ class Survey:
 
     def go_on(self) -> None:
         """Asks whoever has not answered yet, by the latest map."""
-        if not self._territories.within(self._region):
+        if not self._owned_ranges.within(self._region):
             self._rest(why_unavailable(self._maps, None))
             return
         wanted = self._wanted()
@@ -130,7 +130,7 @@ class Survey:
             self._rest("some keys are moving to another shard")
 
     def _wanted(self) -> dict[GroupId, Intervals]:
-        groups = self._territories.within(self._region)
+        groups = self._owned_ranges.within(self._region)
         return {group: places for group, places in groups.items() if self._only is None or self._only(group)}
 
     def _rest(self, why: str) -> None:

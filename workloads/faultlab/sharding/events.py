@@ -13,14 +13,13 @@ from faultlab.raft.kv.store import KeyValueStore
 from faultlab.raft.node.events import MAX_STRIDE, EventReporter
 from faultlab.runtime.clock import Clock
 from faultlab.runtime.events import EventRing
-
-from .placement.intervals import Intervals
-from .placement.shard_map import GroupId, ShardId
+from faultlab.sharding.placement.intervals import Intervals
+from faultlab.sharding.placement.shard_map import GroupId, ShardId
 
 log = logging.getLogger("faultlab.sharding")
 
 
-class Teller:
+class EventEmitter:
     """One node's events."""
 
     def __init__(self, node: str, clock: Clock, incarnation: str) -> None:
@@ -30,7 +29,7 @@ class Teller:
         self.incarnation = incarnation
         self.events: EventRing[MemberEvent] = EventRing()
 
-    def tell(
+    def emit(
         self, kind: str, message: str, weight: Weight = "news", term: int | None = None, **fields: Any
     ) -> None:
         """Something has happened; `message` goes on from the node's name."""
@@ -52,8 +51,8 @@ class Teller:
         )
 
 
-def tell_handover(
-    teller: Teller, move: int, group: GroupId, shard: ShardId, places: Intervals, *, owned: bool
+def emit_handover(
+    emitter: EventEmitter, move: int, group: GroupId, shard: ShardId, places: Intervals, *, owned: bool
 ) -> None:
     """A group that this node leads has begun, or ceased, to own places."""
     pieces = tuple((start.hex(), None if end is None else end.hex()) for start, end in places)
@@ -61,34 +60,34 @@ def tell_handover(
     does = "begins to own" if owned else "ceases to own"
     what = f"{len(pieces)} part{'s' * (len(pieces) != 1)} of the keys"
     message = f"says that group {group} {does} {what}"
-    teller.tell("Took" if owned else "Gave", message, "detail", index=move, detail=detail)
+    emitter.emit("Took" if owned else "Gave", message, "detail", index=move, detail=detail)
 
 
-def directory_watch(teller: Teller, tick_s: float) -> EventReporter:
-    """The directory is what leads a store: of it all is told that a RaftCluster tells of itself."""
-    watch = EventReporter(teller.node, teller.clock, tick_s, teller.incarnation)
-    watch.events = teller.events
+def directory_watch(emitter: EventEmitter, tick_s: float) -> EventReporter:
+    """Returns the reporter for the directory, which emits all the events of a RaftCluster."""
+    watch = EventReporter(emitter.node, emitter.clock, tick_s, emitter.incarnation)
+    watch.events = emitter.events
     return watch
 
 
 class GroupWatch(EventReporter):
     """Of a shard's group nearly nothing: there are many, and each elects leaders."""
 
-    def __init__(self, teller: Teller, tick_s: float, group: GroupId) -> None:
-        super().__init__(teller.node, teller.clock, tick_s, teller.incarnation)
-        self.events = teller.events
+    def __init__(self, emitter: EventEmitter, tick_s: float, group: GroupId) -> None:
+        super().__init__(emitter.node, emitter.clock, tick_s, emitter.incarnation)
+        self.events = emitter.events
         self.stride = MAX_STRIDE
         self.shard = f"group {group}"
         """As people call what the group holds."""
-        self._teller = teller
+        self._emitter = emitter
 
     def core(self, event: CoreEvent) -> None:
         """As EventReporter.core."""
         if event.type == "LeaderElected":
-            self._teller.tell("ShardLed", f"leads {self.shard}", "detail", event.term, detail=self.shard)
+            self._emitter.emit("ShardLed", f"leads {self.shard}", "detail", event.term, detail=self.shard)
         elif event.type == "InvariantViolated":
             message = f"detected a broken invariant ({self.shard}, {event.detail})"
-            self._teller.tell(event.type, message, "alarm", event.term, detail=event.detail)
+            self._emitter.emit(event.type, message, "alarm", event.term, detail=event.detail)
 
     def checkpoint(self, store: KeyValueStore) -> None:
         """As EventReporter.checkpoint."""

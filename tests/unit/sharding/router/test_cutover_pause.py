@@ -3,7 +3,7 @@
 import pytest
 
 from faultlab.contract.sharding import MoveOrder
-from faultlab.sharding.cutover_pause import ShortStop
+from faultlab.sharding.cutover_pause import CutoverPause
 from faultlab.sharding.directory import changes
 from faultlab.sharding.placement.intervals import EVERYTHING
 from faultlab.sharding.store.shard_store import CLOSED
@@ -37,7 +37,7 @@ class Slots(list):
 
 @pytest.mark.parametrize("ends", [lambda stop: stop.over(), lambda stop: [stop.tick() for _ in range(5)]])
 def test_who_waits_in_vain_is_told_to_come_again(ends):
-    stop, slot = ShortStop(lambda key: key == b"k"), Slots()
+    stop, slot = CutoverPause(lambda key: key == b"k"), Slots()
     assert not stop.holds(b"\x92\x01\xc4\x01x", slot)
     assert stop.holds(b"\x92\x01\xc4\x01k", slot)
     assert slot == []
@@ -46,7 +46,7 @@ def test_who_waits_in_vain_is_told_to_come_again(ends):
 
 
 def test_who_comes_late_is_told_at_once_where_the_keys_are():
-    stop, slot = ShortStop(lambda _: True), Slots()
+    stop, slot = CutoverPause(lambda _: True), Slots()
     stop.gone(7)
     assert stop.holds(b"\x92\x01\xc4\x01k", slot)
     assert slot == ["-ELSEWHERE 7"]
@@ -56,7 +56,7 @@ def test_a_node_that_stops_lets_nobody_wait():
     world = World(nodes=1, shards=1)
     node = world.nodes["n0"]
     [group] = [group for group, member in node.groups.items() if member.shard]
-    node._stop_at(group, EVERYTHING, None)
+    node._pause_at(group, EVERYTHING, None)
     answer = world.send("n0", "SET", "k", 1)
     assert not answer.told
     node.stop()

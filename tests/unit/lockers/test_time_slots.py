@@ -2,9 +2,9 @@
 
 import pytest
 
-from faultlab.lock_clients.time_slots import Turns
+from faultlab.lock_clients.time_slots import TimeSlots
 
-LOCKS = [Turns((1, 10, 50), 2.0, turn, 4) for turn in range(4)]
+LOCKS = [TimeSlots((1, 10, 50), 2.0, turn, 4) for turn in range(4)]
 
 
 def test_one_lock_after_the_other_has_every_step_once() -> None:
@@ -22,7 +22,7 @@ def test_nobody_asks_any_more_right_before_the_next_step() -> None:
 
 
 def test_without_steps_there_are_no_turns() -> None:
-    assert Turns((), 0.0, 0, 1).at(5.0) == (0, float("inf"))
+    assert TimeSlots((), 0.0, 0, 1).at(5.0) == (0, float("inf"))
 
 
 def test_a_crowd_comes_one_by_one() -> None:
