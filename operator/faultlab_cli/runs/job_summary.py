@@ -10,7 +10,7 @@ from faultlab.contract.run import VerdictDocument
 from faultlab_cli.runs.artifacts import REPORT_FILE
 from faultlab_cli.runs.junit import reasons_not_to_count
 from faultlab_cli.terminal.escaping import escape_controls, single_line
-from faultlab_operator.judge.story.summary import gist, outcome
+from faultlab_operator.judge.story.summary import outcome, summarize
 
 MARKS: Final = {"Pass": "✅", "Fail": "❌", "Inconclusive": "⚠️"}
 RESULTS: Final = {"pass": "✅ holds", "fail": "❌ broken", "unknown": "⚠️ unknown"}
@@ -36,7 +36,7 @@ def of_failure(scenario: str, reason: str) -> str:
 def _lines(verdict: VerdictDocument) -> Iterator[str]:
     yield f"## {MARKS[verdict.verdict]} {verdict.verdict}: {_text(verdict.scenario)}"
     yield ""
-    yield _text(" ".join([outcome(verdict), *gist(verdict)]))
+    yield _text(" ".join([outcome(verdict), *summarize(verdict)]))
     missing = reasons_not_to_count(verdict)
     if missing:
         yield ""

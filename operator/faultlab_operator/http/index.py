@@ -262,6 +262,6 @@ def _row(*cells: tuple[str, str, str]) -> str:
     """Cells of class, name (shown on narrow screens) and markup."""
     parts = []
     for css, name, markup in cells:
-        said = f' data-name="{name}"' if name else ""
-        parts.append(f'<td class="{css}"{said}>{markup}</td>')
+        attrs = f' data-name="{name}"' if name else ""
+        parts.append(f'<td class="{css}"{attrs}>{markup}</td>')
     return f"<tr>{''.join(parts)}</tr>"

@@ -40,7 +40,7 @@ class LoadNews:
         """The first journal entry not yet sent, by the LoadTest's uid."""
         self._not_before: dict[str, float] = {}
 
-    async def tell(self, _app: web.Application) -> AsyncIterator[None]:
+    async def lifetime(self, _app: web.Application) -> AsyncIterator[None]:
         task = asyncio.create_task(self._run(), name="load news")
         yield
         task.cancel()
@@ -51,11 +51,11 @@ class LoadNews:
             await self._journal.wait(self._journal.end)
             await asyncio.sleep(TOGETHER_S)
             try:
-                await self.look()
+                await self.publish()
             except Exception:
                 log.exception("loads could not be told the news")
 
-    async def look(self) -> None:
+    async def publish(self) -> None:
         """Sends pending changes to every reachable load."""
         services = self._services
         loads = {str(obj["metadata"].get("uid")): obj for obj in services.cache.list("LoadTest")}
@@ -65,13 +65,13 @@ class LoadNews:
         now = services.clock.monotonic()
         await asyncio.gather(
             *(
-                self._tell(uid, key_of(obj), obj["spec"]["system"])
+                self._send(uid, key_of(obj), obj["spec"]["system"])
                 for uid, obj in loads.items()
                 if services.loads.reachable(*key_of(obj)[1:]) and self._not_before.get(uid, 0.0) <= now
             )
         )
 
-    async def _tell(self, uid: str, load: Key, system: Mapping[str, str]) -> None:
+    async def _send(self, uid: str, load: Key, system: Mapping[str, str]) -> None:
         of = id_of(Key(system["kind"], load.namespace, system["name"]))
         changes, following = self._news(self._next.get(uid))
         wanted = [about for change in changes if (about := concerning(of, change)) is not None]

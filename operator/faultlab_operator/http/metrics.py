@@ -15,7 +15,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from faultlab.contract.load import LATENCY_BOUNDS_S, LoadStatus
 from faultlab.contract.observatory import Fault, Holds, Load, Run, Spread, System
 from faultlab_operator.core import WorkQueue
-from faultlab_operator.http.observatory.lab_snapshot import Looker, State
+from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots, State
 
 
 class Spent(NamedTuple):
@@ -94,12 +94,14 @@ FAMILIES: Final[Mapping[str, Family]] = {
 """By name, without the prefix."""
 
 
-def render(looker: Looker, alarms: Mapping[str, int], queue: WorkQueue | None, *, ready: bool) -> bytes:
+def render(
+    snapshots: LabSnapshots, alarms: Mapping[str, int], queue: WorkQueue | None, *, ready: bool
+) -> bytes:
     """Prometheus' text format."""
     samples = [
         ("operator_ready", (), float(ready)),
         *_work(queue),
-        *samples_of(looker.look(), looker.load_statuses(), alarms),
+        *samples_of(snapshots.take(), snapshots.load_statuses(), alarms),
     ]
     registry = CollectorRegistry(auto_describe=False)
     registry.register(_Collector(samples))

@@ -27,7 +27,7 @@ from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.load_news import LoadNews
 from faultlab_operator.http.locust import LocustProxy
 from faultlab_operator.http.observatory.files import PageFiles
-from faultlab_operator.http.observatory.lab_snapshot import Looker
+from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots
 from faultlab_operator.http.observatory.service import Observatory
 from faultlab_operator.http.scraping import Scraping
 from faultlab_operator.runs.store import RunStore
@@ -86,7 +86,7 @@ def build_pages(
     artifacts = Artifacts(services, store, live)
     observatory = Observatory(services, store, key)
     app.cleanup_ctx.append(observatory.watch)
-    app.cleanup_ctx.append(LoadNews(services, observatory.journal).tell)
+    app.cleanup_ctx.append(LoadNews(services, observatory.journal).lifetime)
     app.on_shutdown.append(observatory.end)
     app.add_routes(
         [
@@ -134,12 +134,12 @@ def _readiness(ready: Ready) -> Callable[[web.Request], Awaitable[web.Response]]
 def _metrics(
     services: Services, ready: Ready, alarms: Mapping[str, int], queue: WorkQueue | None
 ) -> Callable[[web.Request], Awaitable[web.Response]]:
-    looker = Looker(services)
+    snapshots = LabSnapshots(services)
 
     async def metrics(_request: web.Request) -> web.Response:
         module = await asyncio.to_thread(importlib.import_module, "faultlab_operator.http.metrics")
         return web.Response(
-            body=module.render(looker, alarms, queue, ready=ready() is None),
+            body=module.render(snapshots, alarms, queue, ready=ready() is None),
             headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"},
         )
 

@@ -128,22 +128,22 @@ def unavailability(operations: Sequence[Operation], fault: Window) -> Measure:
 
     It counts whole, also where it began before the fault or ended after it.
     """
-    silence = longest_silence(operations, fault)
+    silence = longest_write_gap(operations, fault)
     if silence is None:
         return Measure(None, "no writes were offered")
     length_ms = (silence.end_ns - silence.start_ns) / NS_PER_MS
     return Measure(length_ms, "the longest stretch around the fault without a write that succeeded")
 
 
-def longest_silence(operations: Sequence[Operation], within: Window) -> Window | None:
+def longest_write_gap(operations: Sequence[Operation], within: Window) -> Window | None:
     """The longest stretch overlapping the window in which no write succeeded, whole; None without writes."""
-    gaps = silences(operations)
+    gaps = write_gaps(operations)
     overlapping = [gap for gap in gaps if gap.end_ns > within.start_ns and gap.start_ns < within.end_ns]
     nothing = Window(gaps[0].start_ns, gaps[0].start_ns) if gaps else None
     return max(overlapping, key=lambda gap: gap.end_ns - gap.start_ns, default=nothing)
 
 
-def silences(operations: Sequence[Operation]) -> list[Window]:
+def write_gaps(operations: Sequence[Operation]) -> list[Window]:
     """The stretches between one write that succeeded and the next, from the first write to the last."""
     writes = [op for op in operations if op.is_write]
     if not writes:

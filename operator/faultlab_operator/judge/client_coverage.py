@@ -13,16 +13,16 @@ from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 
-SHORTEST_SILENCE_NS = NS_PER_S
+MIN_IDLE_NS = NS_PER_S
 """A shorter pause proves nothing: a busy machine may let a load generator wait as long."""
 TURNS_MISSED = 20
 """A pause is a silence if as many operations would have begun in it at the rate of before the fault."""
-GOOD_PART = 0.25
+MAX_IDLE_FRACTION = 0.25
 """The idle fraction of a fault, heal or settle phase above which clients saw too little of it."""
 
 
 @dataclass(frozen=True)
-class Watched:
+class CoverageWindow:
     """A part of the run in which each of these sets of members is to have clients at work."""
 
     name: str
@@ -30,9 +30,9 @@ class Watched:
     sides: tuple[frozenset[str], ...]
 
 
-def silent_sides(
+def uncovered_sides(
     operations: Sequence[Operation],
-    parts: Sequence[Watched],
+    parts: Sequence[CoverageWindow],
     steady: Window,
     longest_ns: int,
     held_up: Sequence[Window] = (),
@@ -49,7 +49,7 @@ def silent_sides(
     reasons = []
     for part in parts:
         for side in (everywhere, *(side for side in part.sides if side and side != everywhere)):
-            silent = _silence(operations, side, part.window, steady, longest_ns, held_up)
+            silent = _idle_time(operations, side, part.window, steady, longest_ns, held_up)
             if silent is None:
                 continue
             where = "" if side == everywhere else f" on the side of {', '.join(sorted(side))}"
@@ -62,7 +62,7 @@ def silent_sides(
     return reasons
 
 
-def _silence(
+def _idle_time(
     operations: Sequence[Operation],
     side: frozenset[str],
     part: Window,
@@ -75,14 +75,14 @@ def _silence(
     before = sum(1 for op in own if steady.holds(op.start))
     if not before or part.end_ns <= part.start_ns:
         return None
-    least_ns = max(SHORTEST_SILENCE_NS, int(TURNS_MISSED * steady.seconds / before * NS_PER_S))
+    least_ns = max(MIN_IDLE_NS, int(TURNS_MISSED * steady.seconds / before * NS_PER_S))
     silent = [
         Window(max(pause.start_ns, part.start_ns), min(pause.end_ns, part.end_ns))
         for pause in _merged([*_pauses(own, part.end_ns, longest_ns), *held_up])
         if pause.end_ns - pause.start_ns >= least_ns and pause.end_ns > part.start_ns
     ]
     total_ns = sum(pause.end_ns - pause.start_ns for pause in silent)
-    if total_ns < max(SHORTEST_SILENCE_NS, GOOD_PART * (part.end_ns - part.start_ns)):
+    if total_ns < max(MIN_IDLE_NS, MAX_IDLE_FRACTION * (part.end_ns - part.start_ns)):
         return None
     return Window(silent[0].start_ns, silent[0].start_ns + total_ns)
 

@@ -14,7 +14,7 @@ from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import counted, duration, names, seconds
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.linearizability import in_full
+from faultlab_operator.judge.linearizability import as_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import Kept, StaleRead, stale_reads
 from faultlab_operator.judge.story.lost_writes import latest
@@ -24,7 +24,7 @@ MAX_SHOWN: Final = 200
 
 
 @dataclass
-class Answers:
+class DurabilityChecks:
     """Checks one run for lost writes and stale reads."""
 
     run: RecordedRun
@@ -39,8 +39,8 @@ class Answers:
             return CheckRecord(name, "fail", kept.judged, elapsed_ms, self.losses(), self._evidence(kept))
         if kept.unread or not kept.judged:
             return CheckRecord(name, "unknown", kept.judged, elapsed_ms, self._why_unknown(kept))
-        said_of_all = "the last reads show every acknowledged write, or what was written later"
-        return CheckRecord(name, "pass", kept.judged, elapsed_ms, said_of_all)
+        message = "the last reads show every acknowledged write, or what was written later"
+        return CheckRecord(name, "pass", kept.judged, elapsed_ms, message)
 
     def _why_unknown(self, kept: Kept) -> str:
         if self.run.rivals:
@@ -62,10 +62,12 @@ class Answers:
                 name, "unknown", 0, elapsed_ms, "no read was answered on a key that was written"
             )
         if not stale:
-            said = "every read reflects all writes acknowledged before it began"
-            return CheckRecord(name, "pass", count, elapsed_ms, said)
+            text = "every read reflects all writes acknowledged before it began"
+            return CheckRecord(name, "pass", count, elapsed_ms, text)
         evidence = {
-            "stale": [{**in_full(found.read), "newer": in_full(found.newer)} for found in stale[:MAX_SHOWN]],
+            "stale": [
+                {**as_evidence(found.read), "newer": as_evidence(found.newer)} for found in stale[:MAX_SHOWN]
+            ],
             "count": len(stale),
         }
         return CheckRecord(name, "fail", count, elapsed_ms, _stale(stale), evidence)
@@ -73,20 +75,20 @@ class Answers:
     def losses(self) -> str:
         """How many acknowledged writes are gone, from when to when; empty where none is known to be."""
         kept = self.run.kept
-        said = [self._gone(kept.gone)] if kept.gone else []
+        text = [self._gone(kept.gone)] if kept.gone else []
         if kept.uncounted:
             increments = counted(kept.uncounted, "acknowledged increment")
-            said.append(f"{increments} of counters {_are(kept.uncounted)} gone")
-        return "; ".join(said)
+            text.append(f"{increments} of counters {_are(kept.uncounted)} gone")
+        return "; ".join(text)
 
     def _gone(self, gone: Sequence[Operation]) -> str:
-        said = f"{counted(len(gone), 'acknowledged write')} {_are(len(gone))} gone: {_span(gone)}"
+        text = f"{counted(len(gone), 'acknowledged write')} {_are(len(gone))} gone: {_span(gone)}"
         later = sum(1 for write in gone if self._after_a_heal(write))
         if not later:
-            return said
+            return text
         which = "" if len(gone) == 1 else "all of them " if later == len(gone) else f"{later:,} of them "
         cut = any(fault.cut_edges for fault in self.run.record.faults)
-        return f"{said}, {which}after {'the network was healed' if cut else 'the fault was over'}"
+        return f"{text}, {which}after {'the network was healed' if cut else 'the fault was over'}"
 
     def _after_a_heal(self, write: Operation) -> bool:
         """Whether it was acknowledged while nothing was broken any more."""
@@ -97,7 +99,7 @@ class Answers:
 
     def _evidence(self, kept: Kept) -> dict[str, Any]:
         return {
-            "gone": [in_full(write) for write in kept.gone[:MAX_SHOWN]],
+            "gone": [as_evidence(write) for write in kept.gone[:MAX_SHOWN]],
             "count": len(kept.gone),
             "uncounted": kept.uncounted,
             "afterHeal": sum(1 for write in kept.gone if self._after_a_heal(write)),

@@ -14,8 +14,8 @@ from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab_operator.common.formatting import in_term
 from faultlab_operator.common.times import wall_ns
 from faultlab_operator.judge.availability import Measure
-from faultlab_operator.judge.durability import Answers
-from faultlab_operator.judge.invariants import PROMISES, Promise, Stated
+from faultlab_operator.judge.durability import DurabilityChecks
+from faultlab_operator.judge.invariants import INVARIANTS, InvariantResult, SystemMeasurement
 from faultlab_operator.judge.linearizability import HistoryChecks
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.prevention import prevented, was_never_tested
@@ -33,12 +33,12 @@ class Findings:
     """The results that expectations are checked against."""
 
     history: HistoryChecks
-    answers: Answers
-    promises: Mapping[str, Promise]
+    durability: DurabilityChecks
+    invariants: Mapping[str, InvariantResult]
     """The results of the systems' invariants, by name."""
     measures: Mapping[str, Measure]
     """By name, see `MEASURES`."""
-    numbers: Mapping[str, Sequence[Stated]]
+    numbers: Mapping[str, Sequence[SystemMeasurement]]
     """The systems' own measurements, by name."""
     injected_ns: int | None
     """When the first fault took effect, in wall-clock nanoseconds; None when none was injected."""
@@ -65,10 +65,10 @@ def check_expectations(expect: Sequence[Mapping[str, Any]], findings: Findings) 
 
     Raises SpecError for an expectation that is not known, or that is about no system of this run.
     """
-    promises = findings.promises
-    breakable = _breakable(promises)
-    parts = {whose.part for promise in promises.values() for whose in promise.found if whose.part}
-    wrong = _unknown(expect, promises, findings.numbers, sorted(parts))
+    invariants = findings.invariants
+    breakable = _breakable(invariants)
+    parts = {scope.part for invariant in invariants.values() for scope in invariant.found if scope.part}
+    wrong = _unknown(expect, invariants, findings.numbers, sorted(parts))
     if wrong:
         raise SpecError(wrong[0])
     preventable = {breakable.get(str(entry.get("anomaly"))) for entry in expect if entry.get("preventedBy")}
@@ -79,14 +79,14 @@ def check_expectations(expect: Sequence[Mapping[str, Any]], findings: Findings) 
         anomaly, name = str(entry.get("anomaly")), str(entry.get("check"))
         if anomaly in ANOMALIES:
             records.append(_opposite(entry, CHECKS[ANOMALIES[anomaly]].run(entry, findings)))
-        elif (promise := promises.get(breakable.get(anomaly, name))) is not None:
+        elif (invariant := invariants.get(breakable.get(anomaly, name))) is not None:
             part = entry.get("of")
-            asked.setdefault(promise.name, set()).add(part)
-            found = promise.of_all() if part is None else promise.of(part)
+            asked.setdefault(invariant.name, set()).add(part)
+            found = invariant.of_all() if part is None else invariant.of(part)
             assert found is not None, "somebody promised it"
             if anomaly in breakable:
                 found = _opposite(entry, found)
-            elif promise.name in preventable and was_never_tested(found):
+            elif invariant.name in preventable and was_never_tested(found):
                 # What prevents the anomaly in one part leaves the others nothing to defend against.
                 found = msgspec.structs.replace(found, result="pass")
             records.append(found)
@@ -94,14 +94,14 @@ def check_expectations(expect: Sequence[Mapping[str, Any]], findings: Findings) 
             records.append(CHECKS[name].run(entry, findings))
         elif name in findings.numbers:
             records.append(_number_at_most(entry, findings.numbers[name]))
-    for name, promise in promises.items():
+    for name, invariant in invariants.items():
         but = asked.get(name, set())
-        left = None if None in but else promise.unasked(but)
+        left = None if None in but else invariant.unasked(but)
         records += [] if left is None else [left]
     return records
 
 
-def objections(
+def expectation_errors(
     expect: Sequence[Mapping[str, Any]],
     kinds: Iterable[str],
     parts: Sequence[str] = (),
@@ -110,60 +110,60 @@ def objections(
 ) -> list[str]:
     """Returns a message for each expectation that is invalid for these system kinds and parts."""
     systems = [SYSTEMS[kind] for kind in kinds if kind in SYSTEMS]
-    promises = [name for system in systems for name in system.checks]
+    invariants = [name for system in systems for name in system.checks]
     numbers = [name for system in systems for name in system.measures]
     of_load = (*CHECKS, *(name for name, each in NUMBERS.items() if each.of_load))
     without_load = [
         f"expect[{index}]: {entry.get('check') or entry.get('anomaly')} is judged from a load's history, and "
-        f"this scenario has none: write one of {', '.join(sorted(promises))}"
+        f"this scenario has none: write one of {', '.join(sorted(invariants))}"
         for index, entry in enumerate(expect)
         if not has_load and (entry.get("check") in of_load or entry.get("anomaly") in ANOMALIES)
     ]
-    return without_load or _unknown(expect, promises, numbers, parts)
+    return without_load or _unknown(expect, invariants, numbers, parts)
 
 
 def _unknown(
     expect: Sequence[Mapping[str, Any]],
-    promises: Collection[str],
+    invariants: Collection[str],
     numbers: Collection[str],
     parts: Sequence[str],
 ) -> list[str]:
-    checks = (*CHECKS, *promises, *numbers, ALWAYS_CHECKED)
-    anomalies = (*ANOMALIES, *_breakable(promises))
-    said = []
+    checks = (*CHECKS, *invariants, *numbers, ALWAYS_CHECKED)
+    anomalies = (*ANOMALIES, *_breakable(invariants))
+    errors = []
     for index, entry in enumerate(expect):
         name, anomaly, part = entry.get("check"), entry.get("anomaly"), entry.get("of")
         if name not in checks and anomaly not in anomalies:
-            said.append(
+            errors.append(
                 f"expect[{index}] is {dict(entry)!r}: write check: one of {', '.join(sorted(checks))}; or "
                 f"anomaly: one of {', '.join(sorted(anomalies))}"
             )
         elif part is not None and (name in CHECKS or name in numbers or anomaly in ANOMALIES):
-            said.append(f"expect[{index}]: {name or anomaly} is about the whole run: leave `of` out")
+            errors.append(f"expect[{index}]: {name or anomaly} is about the whole run: leave `of` out")
         elif part is not None and part not in parts:
             there = f"write one of {', '.join(parts)}" if parts else "leave `of` out"
-            said.append(f"expect[{index}]: no system of this scenario has a part {part}: {there}")
-    return said
+            errors.append(f"expect[{index}]: no system of this scenario has a part {part}: {there}")
+    return errors
 
 
-def _breakable(promises: Iterable[str]) -> dict[str, str]:
+def _breakable(invariants: Iterable[str]) -> dict[str, str]:
     """Maps each anomaly to the invariant that it violates."""
-    return {anomaly: name for name in promises if (anomaly := PROMISES[name].anomaly) is not None}
+    return {anomaly: name for name in invariants if (anomaly := INVARIANTS[name].anomaly) is not None}
 
 
 def names_of_checks() -> tuple[str, ...]:
     """Returns all valid values of `check` in `spec.expect`, for any system."""
-    return (*CHECKS, *PROMISES, *NUMBERS, ALWAYS_CHECKED)
+    return (*CHECKS, *INVARIANTS, *NUMBERS, ALWAYS_CHECKED)
 
 
 def names_of_anomalies() -> tuple[str, ...]:
     """Returns all valid values of `anomaly` in `spec.expect`."""
-    return (*ANOMALIES, *_breakable(PROMISES))
+    return (*ANOMALIES, *_breakable(INVARIANTS))
 
 
 def is_proof(name: str) -> bool:
     """Whether a record of this name that says `fail` proves a safety violation."""
-    return _whole(name) in PROMISES or (name in CHECKS and CHECKS[name].safety)
+    return _whole(name) in INVARIANTS or (name in CHECKS and CHECKS[name].safety)
 
 
 def _whole(name: str) -> str:
@@ -173,7 +173,7 @@ def _whole(name: str) -> str:
 
 def meaning_of(name: str) -> str:
     """Returns the description of the check with this name."""
-    check = PROMISES.get(_whole(name)) or CHECKS.get(name) or NUMBERS.get(name)
+    check = INVARIANTS.get(_whole(name)) or CHECKS.get(name) or NUMBERS.get(name)
     return check.meaning if check is not None else "An anomaly that this scenario expects to find."
 
 
@@ -183,11 +183,11 @@ def _opposite(entry: Mapping[str, Any], found: CheckRecord) -> CheckRecord:
     if entry.get("preventedBy") and (found.result == "pass" or was_never_tested(found)):
         return prevented(name, found, entry["preventedBy"])
     if found.result == "fail":
-        said = f"the expected anomaly occurred: {found.message}"
-        return msgspec.structs.replace(found, name=name, result="pass", message=said)
+        text = f"the expected anomaly occurred: {found.message}"
+        return msgspec.structs.replace(found, name=name, result="pass", message=text)
     if found.result == "pass":
-        said = f"the anomaly was expected and did not occur: {found.message}"
-        return msgspec.structs.replace(found, name=name, result="fail", message=said)
+        text = f"the anomaly was expected and did not occur: {found.message}"
+        return msgspec.structs.replace(found, name=name, result="fail", message=text)
     return msgspec.structs.replace(found, name=name)
 
 
@@ -201,11 +201,11 @@ def _promised(entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
 
 
 def _writes_kept(_entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
-    return findings.answers.writes_kept()
+    return findings.durability.writes_kept()
 
 
 def _reads_fresh(_entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
-    return findings.answers.reads_fresh()
+    return findings.durability.reads_fresh()
 
 
 def _leader_changed(_entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
@@ -255,7 +255,7 @@ def _at_most(entry: Mapping[str, Any], findings: Findings) -> CheckRecord:
     return CheckRecord(name, "pass" if measure.ms <= limit.ms else "fail", 0, 0.0, compared)
 
 
-def _number_at_most(entry: Mapping[str, Any], stated: Sequence[Stated]) -> CheckRecord:
+def _number_at_most(entry: Mapping[str, Any], stated: Sequence[SystemMeasurement]) -> CheckRecord:
     """Checks the largest value over all systems against the limit. Where one has none, only a greater one
     than allowed decides."""
     name, limit = str(entry["check"]), str(entry.get("atMost", ""))
@@ -263,11 +263,11 @@ def _number_at_most(entry: Mapping[str, Any], stated: Sequence[Stated]) -> Check
         at_most = float(limit)
     except ValueError as error:
         raise SpecError(f'expect {name} needs a number: write for example atMost: "1.25"') from error
-    greatest, said = max((each.number or 0.0, each.said) for each in stated)
-    missing = [each.said for each in stated if each.number is None]
+    greatest, text = max((each.number or 0.0, each.explanation) for each in stated)
+    missing = [each.explanation for each in stated if each.number is None]
     if missing and greatest <= at_most:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {missing[0]}")
-    compared = f"{greatest:.2f}: {said}; at most {limit} expected"
+    compared = f"{greatest:.2f}: {text}; at most {limit} expected"
     return CheckRecord(name, "pass" if greatest <= at_most else "fail", 0, 0.0, compared)
 
 

@@ -22,7 +22,7 @@ from faultlab_operator.systems.contract import Account, Judge, MembersCheck, Sys
 MAX_GUILTY_EVENTS = 20
 """Evidence is for reading: the first violations say it all."""
 
-PROMISES: Final[Mapping[str, MembersCheck]] = {
+INVARIANTS: Final[Mapping[str, MembersCheck]] = {
     name: check for system in SYSTEMS.values() for name, check in system.checks.items()
 }
 """The invariants of all system kinds, by name."""
@@ -30,7 +30,7 @@ _ORDER: Final = ("fail", "unknown", "pass")
 """Results from worst to best; the worst counts if several systems share an invariant."""
 
 
-class Whose(NamedTuple):
+class Scope(NamedTuple):
     """The system, or part of one, that an invariant was checked for."""
 
     system: str
@@ -41,56 +41,56 @@ class Whose(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Promise:
+class InvariantResult:
     """The results of one invariant, by scope."""
 
     name: str
-    found: Mapping[Whose, CheckRecord]
+    found: Mapping[Scope, CheckRecord]
 
     def of(self, part: str) -> CheckRecord:
         """Returns the result for one part."""
-        own = {whose: record for whose, record in self.found.items() if whose.part == part}
+        own = {scope: record for scope, record in self.found.items() if scope.part == part}
         return msgspec.structs.replace(_of_all(own), name=f"{self.name} of {part}")
 
     def of_all(self, but: Collection[str | None] = ()) -> CheckRecord | None:
         """Combines the results of all scopes except some parts; None if none remains."""
-        left = {whose: record for whose, record in self.found.items() if whose.part not in (but or ())}
+        left = {scope: record for scope, record in self.found.items() if scope.part not in (but or ())}
         return _of_all(left) if left else None
 
     def unasked(self, but: Collection[str | None]) -> CheckRecord | None:
         """Returns the result to report without an expectation; None if nothing could have violated it."""
         found = self.of_all(but)
-        return None if found is None or (PROMISES[self.name].idle and not found.operations) else found
+        return None if found is None or (INVARIANTS[self.name].idle and not found.operations) else found
 
 
-def check_promises(
+def check_invariants(
     record: RunRecord, events: Iterable[RunEvent], history: Sequence[Event], judge: Judge
-) -> dict[str, Promise]:
+) -> dict[str, InvariantResult]:
     """Checks every invariant; the result is `unknown` if the members reported no relevant events."""
-    said = _by_member(events)
-    found: dict[str, dict[Whose, CheckRecord]] = {}
+    by_member = _by_member(events)
+    found: dict[str, dict[Scope, CheckRecord]] = {}
     for name, kind in record.kinds_of_systems.items():
         system = SYSTEMS.get(kind)
         if system is None:
             continue
-        own = _of_system(record, name, said)
+        own = _of_system(record, name, by_member)
         for part in _parts(record, name, system) or (None,):
             about = [event for event in own if system.part(event) == part]
             written = [event for event in history if event.key == part] if part else history
-            for promise, check in system.checks.items():
-                held = _held_against(promise, check, about)
+            for invariant, check in system.checks.items():
+                held = _check_events(invariant, check, about)
                 if check.again is not None:
                     held = _both(held, check.again(written, judge), check)
-                found.setdefault(promise, {})[Whose(name, part)] = held
-    return {name: Promise(name, by_whom) for name, by_whom in found.items()}
+                found.setdefault(invariant, {})[Scope(name, part)] = held
+    return {name: InvariantResult(name, by_scope) for name, by_scope in found.items()}
 
 
-class Stated(NamedTuple):
+class SystemMeasurement(NamedTuple):
     """A number that a system's members gave, and how it came about."""
 
     system: str
     number: float | None
-    said: str
+    explanation: str
 
 
 def accounts(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, Account]:
@@ -98,17 +98,17 @@ def accounts(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, Accou
     return {name: system.account(own) for name, system, own in _systems(run, faults)}
 
 
-def numbers(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, list[Stated]]:
+def numbers(run: RecordedRun, faults: Sequence[FaultWindow]) -> dict[str, list[SystemMeasurement]]:
     """Collects the systems' own measurements, by name."""
-    found: dict[str, list[Stated]] = {}
+    found: dict[str, list[SystemMeasurement]] = {}
     for name, system, own in _systems(run, faults):
         for measure, each in system.measures.items():
-            found.setdefault(measure, []).append(Stated(name, *each.take(own)))
+            found.setdefault(measure, []).append(SystemMeasurement(name, *each.take(own)))
     return found
 
 
 def _systems(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterator[tuple[str, System[Any], SystemRun]]:
-    record, said = run.record, _by_member(run.events)
+    record, by_member = run.record, _by_member(run.events)
     targets = {fault.name: tuple(fault.onsets) if fault.action else fault.cut_off for fault in record.faults}
     for name, kind in record.kinds_of_systems.items():
         system = SYSTEMS.get(kind)
@@ -119,7 +119,7 @@ def _systems(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterator[tuple[
             _parts(record, name, system),
             record.spec.get("expect") or (),
             [(fault.window.start_ns, fault.window.end_ns) for fault in faults],
-            _of_system(record, name, said),
+            _of_system(record, name, by_member),
             run.operations,
             [targets[fault.name] for fault in faults],
         )
@@ -127,16 +127,16 @@ def _systems(run: RecordedRun, faults: Sequence[FaultWindow]) -> Iterator[tuple[
 
 
 def _by_member(events: Iterable[RunEvent]) -> dict[str, list[RunEvent]]:
-    said: dict[str, list[RunEvent]] = {}
+    by_member: dict[str, list[RunEvent]] = {}
     for event in events:
         if event.source == "member" and event.subject is not None:
-            said.setdefault(event.subject, []).append(event)
-    return said
+            by_member.setdefault(event.subject, []).append(event)
+    return by_member
 
 
-def _of_system(record: RunRecord, name: str, said: Mapping[str, list[RunEvent]]) -> list[RunEvent]:
+def _of_system(record: RunRecord, name: str, by_member: Mapping[str, list[RunEvent]]) -> list[RunEvent]:
     members = (*record.members.get(name, ()), *record.passing.get(name, ()))
-    events = (event for member in members for event in said.get(member, ()))
+    events = (event for member in members for event in by_member.get(member, ()))
     return sorted(events, key=lambda event: event.id)
 
 
@@ -144,7 +144,7 @@ def _parts(record: RunRecord, name: str, system: System[Any]) -> tuple[str, ...]
     return system.parts({"metadata": {"name": name.rpartition("/")[2]}, "spec": record.settings_of(name)})
 
 
-def _held_against(name: str, check: MembersCheck, events: Sequence[RunEvent]) -> CheckRecord:
+def _check_events(name: str, check: MembersCheck, events: Sequence[RunEvent]) -> CheckRecord:
     started = time.perf_counter()
     count, finding = check.run(events)
     elapsed_ms = (time.perf_counter() - started) * 1000
@@ -181,23 +181,23 @@ def _both(by_events: CheckRecord, by_history: CheckRecord, check: MembersCheck) 
     )
 
 
-def _of_all(found: Mapping[Whose, CheckRecord]) -> CheckRecord:
+def _of_all(found: Mapping[Scope, CheckRecord]) -> CheckRecord:
     """Merges the records of several scopes, naming each. Scopes with no opportunity for a violation are left
     out if another had one."""
-    by_whom = found
-    if all(PROMISES[record.name].idle for record in found.values()):
-        by_whom = {whose: record for whose, record in found.items() if record.operations} or found
-    records = list(by_whom.values())
+    by_scope = found
+    if all(INVARIANTS[record.name].idle for record in found.values()):
+        by_scope = {scope: record for scope, record in found.items() if record.operations} or found
+    records = list(by_scope.values())
     if len(records) == 1:
         return records[0]
     worst = min(records, key=lambda record: _ORDER.index(record.result))
-    told: dict[str, list[str]] = {}
-    for whose, record in by_whom.items():
+    by_message: dict[str, list[str]] = {}
+    for scope, record in by_scope.items():
         if record.result == worst.result:
-            told.setdefault(record.message, []).append(str(whose))
+            by_message.setdefault(record.message, []).append(str(scope))
     return msgspec.structs.replace(
         worst,
         operations=sum(record.operations for record in records),
         time_ms=sum(record.time_ms for record in records),
-        message="; ".join(f"{', '.join(names)}: {message}" for message, names in told.items()),
+        message="; ".join(f"{', '.join(names)}: {message}" for message, names in by_message.items()),
     )

@@ -7,7 +7,7 @@ from faultlab.contract.run import RunEvent
 
 
 @dataclass(frozen=True)
-class Reign:
+class LeadershipPeriod:
     """One member's period as leader. Times in nanoseconds on the history's clock."""
 
     leader: str
@@ -23,23 +23,23 @@ class Reign:
         return self.start_ns <= time_ns and (self.end_ns is None or time_ns < self.end_ns)
 
 
-def reigns(events: Iterable[RunEvent], members: Sequence[str]) -> list[Reign]:
+def leadership_periods(events: Iterable[RunEvent], members: Sequence[str]) -> list[LeadershipPeriod]:
     """Returns the members' leadership periods, ordered by start."""
-    found: list[Reign] = []
-    open_reigns: dict[str, Reign] = {}
+    found: list[LeadershipPeriod] = []
+    open_periods: dict[str, LeadershipPeriod] = {}
     placed = [event for event in events if event.source == "member" and event.subject in members]
     for event in sorted(placed, key=lambda event: event.time_ns or 0):
         if event.time_ns is None or event.subject is None:
             continue
-        reign = open_reigns.get(event.subject)
-        if reign is not None and _ends(event):
-            del open_reigns[event.subject]
-            later = event.term is not None and reign.term is not None and event.term > reign.term
+        period = open_periods.get(event.subject)
+        if period is not None and _ends(event):
+            del open_periods[event.subject]
+            later = event.term is not None and period.term is not None and event.term > period.term
             ended_by = event.term if later else None
-            found.append(replace(reign, end_ns=event.time_ns, ended_by_term=ended_by))
+            found.append(replace(period, end_ns=event.time_ns, ended_by_term=ended_by))
         if is_election(event):
-            open_reigns[event.subject] = Reign(event.subject, event.term, event.time_ns, None)
-    return sorted([*found, *open_reigns.values()], key=lambda reign: (reign.start_ns, reign.term or 0))
+            open_periods[event.subject] = LeadershipPeriod(event.subject, event.term, event.time_ns, None)
+    return sorted([*found, *open_periods.values()], key=lambda period: (period.start_ns, period.term or 0))
 
 
 def is_election(event: RunEvent) -> bool:
@@ -55,7 +55,7 @@ def _ends(event: RunEvent) -> bool:
     return event.type in ("Started", "LeaderLost", "LeaderElected")
 
 
-def leading(reigns: Sequence[Reign], time_ns: int) -> Reign | None:
+def leading(periods: Sequence[LeadershipPeriod], time_ns: int) -> LeadershipPeriod | None:
     """Returns the leader at that time: the claimant with the highest term, or else the last elected."""
-    holding = [reign for reign in reigns if reign.holds(time_ns)]
-    return max(holding, key=lambda reign: (reign.term or 0, reign.start_ns), default=None)
+    holding = [period for period in periods if period.holds(time_ns)]
+    return max(holding, key=lambda period: (period.term or 0, period.start_ns), default=None)

@@ -61,7 +61,7 @@ class HistoryChecks:
             return self.linearizable
         return self._ask("promisedReads", STALE_MODEL, STALE_NOTE.format(self.weak_reads))
 
-    def ask_of(self, events: Sequence[Event], model: str) -> CheckRecord:
+    def check_part(self, events: Sequence[Event], model: str) -> CheckRecord:
         """Checks part of the history against another model."""
         return replace(self, events=events)._ask(model, model, "")
 
@@ -98,13 +98,13 @@ class HistoryChecks:
 def _window(found: CheckResult) -> dict[str, Any]:
     return {
         "key": found.key,
-        "window": [in_full(operation) for operation in found.window[:MAX_EVIDENCE]],
+        "window": [as_evidence(operation) for operation in found.window[:MAX_EVIDENCE]],
         "fromStart": found.window_from_start,
         "longestOrder": list(found.order),
     }
 
 
-def in_full(operation: Operation) -> dict[str, Any]:
+def as_evidence(operation: Operation) -> dict[str, Any]:
     """Serializes an operation for a check's evidence."""
     return {
         "index": operation.index,

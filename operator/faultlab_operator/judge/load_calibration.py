@@ -31,7 +31,7 @@ def too_slow(arrival: Mapping[str, Any], operations: Sequence[Operation], steady
     )
 
 
-def what_was_managed(
+def calibration_notes(
     arrival: Mapping[str, Any], operations: Sequence[Operation], steady: Window, faults: Sequence[Window]
 ) -> tuple[str, ...]:
     """Returns notes on how a slow machine affected the numbers; empty if it kept up.

@@ -9,8 +9,8 @@ from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
 from faultlab.history.reading import read_events
 from faultlab_operator.common.times import NS_PER_S, wall_ns
-from faultlab_operator.judge.leadership import reigns
-from faultlab_operator.judge.lost_writes import Kept, what_was_kept
+from faultlab_operator.judge.leadership import leadership_periods
+from faultlab_operator.judge.lost_writes import Kept, check_durability
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, read_record, read_run_events
 
@@ -35,8 +35,8 @@ class RecordedRun:
             return ()
         end_ns = self.operations[-1].start
         members = self.record.members.get(self.record.under_load, ())
-        leading = [reign for reign in reigns(self.events, members) if reign.holds(end_ns)]
-        without_terms = {reign.leader for reign in leading if reign.term is None}
+        leading = [period for period in leadership_periods(self.events, members) if period.holds(end_ns)]
+        without_terms = {period.leader for period in leading if period.term is None}
         return tuple(sorted(without_terms)) if len(without_terms) > 1 else ()
 
     @cached_property
@@ -45,7 +45,7 @@ class RecordedRun:
         read."""
         if self.rivals or not self.record.has_load:
             return Kept(0, [], 0, 0)
-        return what_was_kept(self.operations, LAG_NS if self.record.weak_reads else 0)
+        return check_durability(self.operations, LAG_NS if self.record.weak_reads else 0)
 
     @cached_property
     def gone(self) -> frozenset[int]:

@@ -65,7 +65,7 @@ class _Key(Protocol):
         ...
 
 
-def what_was_kept(operations: Sequence[Operation], lag_ns: int = 0) -> Kept:
+def check_durability(operations: Sequence[Operation], lag_ns: int = 0) -> Kept:
     """Checks the acknowledged writes of each key against its last reads.
 
     These are the ones after all writes, as a load makes them in the end; where a key has none there, its very

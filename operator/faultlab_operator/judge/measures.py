@@ -11,7 +11,7 @@ from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge import availability
 from faultlab_operator.judge.availability import Measure, Window
-from faultlab_operator.judge.reachability import hearing_under
+from faultlab_operator.judge.reachability import reachability_during
 from faultlab_operator.judge.validity import FaultWindow
 from faultlab_operator.runs.record import RunRecord
 
@@ -60,12 +60,12 @@ def _failover(run: Measured, fault: FaultWindow) -> Measure:
     cut = next(record for record in run.record.faults if record.name == fault.name)
     if not run.leaders:
         return Measure(None, "nobody was elected leader in this run")
-    hearing = hearing_under(cut, run.record)
-    system = hearing.members
-    if system and hearing.by_majority and not any(hearing.can_lead(member) for member in system):
-        who = "no member could talk to" if hearing.groups() is None else "no group had"
+    reachability = reachability_during(cut, run.record)
+    system = reachability.members
+    if system and reachability.by_majority and not any(reachability.can_lead(member) for member in system):
+        who = "no member could talk to" if reachability.groups() is None else "no group had"
         lasted_ms = (fault.window.end_ns - fault.window.start_ns) / NS_PER_MS
-        needed = f"{hearing.quorum} of {len(hearing.voters)} members"
+        needed = f"{reachability.quorum} of {len(reachability.voters)} members"
         reason = f"nobody could take over for {lasted_ms:.0f} ms: {who} {needed}"
         return Measure(None, reason, longer_than_ms=lasted_ms)
     return availability.failover(run.operations, fault.window.start_ns)

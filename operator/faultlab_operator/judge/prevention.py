@@ -6,7 +6,7 @@ from typing import Final
 import msgspec
 
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.judge.invariants import PROMISES
+from faultlab_operator.judge.invariants import INVARIANTS
 
 PREVENTED: Final = "prevented by "
 """How the message of such a check begins."""
@@ -15,7 +15,7 @@ _BECAUSE: Final = " - "
 
 def was_never_tested(found: CheckRecord) -> bool:
     """Whether an invariant is unknown only because nothing happened that could have violated it."""
-    invariant = PROMISES.get(found.name.partition(" of ")[0])
+    invariant = INVARIANTS.get(found.name.partition(" of ")[0])
     if invariant is None or not invariant.idle or found.result != "unknown":
         return False
     # A record about several parts has a clause for each different answer.

@@ -21,7 +21,9 @@ def leader_title(record: RunRecord, name: str) -> str:
     return "leader" if system is None else system.leader_title
 
 
-def hearing_under(fault: FaultRecord, record: RunRecord, others: Sequence[FaultRecord] = ()) -> Reachability:
+def reachability_during(
+    fault: FaultRecord, record: RunRecord, others: Sequence[FaultRecord] = ()
+) -> Reachability:
     """Returns the reachability in the system that the fault touched, with the cuts of `others` that are
     active at the same time."""
     name = system_hit_by(fault, record)

@@ -12,7 +12,7 @@ from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.availability import Window, too_little_load
-from faultlab_operator.judge.client_coverage import Watched, silent_sides
+from faultlab_operator.judge.client_coverage import CoverageWindow, uncovered_sides
 from faultlab_operator.judge.load_calibration import too_slow
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord
@@ -71,7 +71,7 @@ def steady_window(
     return Window(max(start, end - STEADY_NS), end)
 
 
-def reasons_not_to_count(
+def invalidity_reasons(
     record: RunRecord,
     operations: Sequence[Operation],
     windows: Sequence[FaultWindow],
@@ -138,11 +138,11 @@ def _load_falls_short(
     if record.load_started_at is not None:
         held_up = [Window(each.time_ns, each.time_ns + each.lasted_ns) for each in changes if each.lasted_ns]
         gathered = _redirects(record) or _ask_one_member(operations, steady)
-        watched, longest_ns = _watched(record, windows, gathered=gathered), _longest_wait_ns(record)
+        watched, longest_ns = _coverage_windows(record, windows, gathered=gathered), _longest_wait_ns(record)
         if any(change.what == "ended" for change in changes):
             # The heal and the settling came after it.
             watched = watched[: len(windows)]
-        reasons += silent_sides(operations, watched, steady, longest_ns, held_up)
+        reasons += uncovered_sides(operations, watched, steady, longest_ns, held_up)
     return reasons
 
 
@@ -153,7 +153,9 @@ def arrival(record: RunRecord) -> dict[str, Any]:
     return {"mode": wanted.get("mode")} if load.get("shape") else wanted
 
 
-def _watched(record: RunRecord, windows: Sequence[FaultWindow], *, gathered: bool) -> list[Watched]:
+def _coverage_windows(
+    record: RunRecord, windows: Sequence[FaultWindow], *, gathered: bool
+) -> list[CoverageWindow]:
     """Each fault with the sides that clients were to reach, then the heal and the settling with all of them.
 
     Where clients gather at the leader it is not the load that leaves the other members alone.
@@ -164,13 +166,13 @@ def _watched(record: RunRecord, windows: Sequence[FaultWindow], *, gathered: boo
         else tuple(frozenset(side) for side in record.client_sides.get(fault.name, ()))
         for fault in windows
     }
-    parts = [Watched(fault.name, fault.window, sides[fault.name]) for fault in windows]
+    parts = [CoverageWindow(fault.name, fault.window, sides[fault.name]) for fault in windows]
     every_side = tuple(dict.fromkeys(side for each in sides.values() for side in each))
     for phase in record.phases:
         if phase.name in ("Heal", "Settle") and phase.ended_at is not None:
             window = Window(history_ns(record, phase.started_at), history_ns(record, phase.ended_at))
             name = "the heal" if phase.name == "Heal" else "the settling"
-            parts.append(Watched(name, window, every_side))
+            parts.append(CoverageWindow(name, window, every_side))
     return parts
 
 

@@ -13,25 +13,25 @@ from datetime import UTC, datetime
 from faultlab.contract.run import CheckRecord, OperationCounts, RunEvent, Verdict, VerdictDocument
 from faultlab.history.operations import Operation
 from faultlab_operator.common.times import format_time, wall_ns
-from faultlab_operator.judge.durability import Answers
+from faultlab_operator.judge.durability import DurabilityChecks
 from faultlab_operator.judge.expectations import Findings, check_expectations, is_proof
 from faultlab_operator.judge.gaps import first_gap_ns
-from faultlab_operator.judge.invariants import accounts, check_promises, numbers
+from faultlab_operator.judge.invariants import accounts, check_invariants, numbers
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
-from faultlab_operator.judge.load_calibration import what_was_managed
+from faultlab_operator.judge.load_calibration import calibration_notes
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.measures import Measured, take_all
 from faultlab_operator.judge.prevention import prevention_notes
 from faultlab_operator.judge.reachability import leader_title
 from faultlab_operator.judge.served_ratio import share_served
-from faultlab_operator.judge.story.narrative import tell
+from faultlab_operator.judge.story.narrative import narrate
 from faultlab_operator.judge.validity import (
     arrival,
     failed_to_start,
     fault_windows,
+    invalidity_reasons,
     load_changes,
-    reasons_not_to_count,
     steady_window,
 )
 from faultlab_operator.runs.record import RunRecord
@@ -46,7 +46,7 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
     windows, changes = fault_windows(record), load_changes(run.history)
     steady = steady_window(windows, run.operations, changes)
     elections = _elections(record, run.events)
-    answers = Answers(run, [fault.window for fault in windows])
+    durability = DurabilityChecks(run, [fault.window for fault in windows])
     lasting = [each for each in run.operations if each.index not in run.gone]
     by_system = accounts(run, windows)
     own_failover = by_system[record.under_load].failover if record.under_load in by_system else None
@@ -57,8 +57,8 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
     )
     findings = Findings(
         history=history,
-        answers=answers,
-        promises=check_promises(record, run.events, run.history, history.ask_of),
+        durability=durability,
+        invariants=check_invariants(record, run.events, run.history, history.check_part),
         measures=measures,
         numbers=numbers(run, windows),
         injected_ns=injected_ns,
@@ -66,18 +66,18 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
         elections=elections,
     )
     checks = check_expectations(record.spec.get("expect") or (), findings)
-    not_counting = reasons_not_to_count(record, run.operations, windows, changes)
+    invalidity = invalidity_reasons(record, run.operations, windows, changes)
     notes = (
-        what_was_managed(arrival(record), run.operations, steady, [fault.window for fault in windows])
+        calibration_notes(arrival(record), run.operations, steady, [fault.window for fault in windows])
         if record.has_load
         else ()
     )
-    told = list(by_system.values())
-    story = tell(run, lasting, answers.losses(), told)
-    verdict, reasons = decide(checks, not_counting)
+    all_accounts = list(by_system.values())
+    story = narrate(run, lasting, durability.losses(), all_accounts)
+    verdict, reasons = _combine(checks, invalidity)
     if verdict == "Inconclusive" and failed_to_start(record):
-        reasons = not_counting
-    if not not_counting:
+        reasons = invalidity
+    if not invalidity:
         notes = (*prevention_notes(checks), *notes)
     return VerdictDocument(
         verdict=verdict,
@@ -101,25 +101,25 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
         story=(*notes, *story.sentences),
         headline=story.headline,
         leader_title=leader_title(record, record.under_load),
-        parts=tuple(part for each in told for part in each.parts),
+        parts=tuple(part for each in all_accounts for part in each.parts),
         notes=notes,
         lost_writes=len(run.gone) + run.kept.uncounted,
         not_stated={name: each.reason for name, each in measures.items() if each.ms is None},
         served=share_served(run.operations, record.missed) if record.has_load else None,
-        heat_maps=tuple(heat_map for each in told for heat_map in each.heat_maps),
-        tables=tuple(table for each in told for table in each.tables),
+        heat_maps=tuple(heat_map for each in all_accounts for heat_map in each.heat_maps),
+        tables=tuple(table for each in all_accounts for table in each.tables),
     )
 
 
-def decide(checks: Sequence[CheckRecord], not_counting: Sequence[str]) -> tuple[Verdict, list[str]]:
+def _combine(checks: Sequence[CheckRecord], invalidity: Sequence[str]) -> tuple[Verdict, list[str]]:
     """Combines check results and validity into a verdict and its reasons, the deciding ones first."""
     violated = [f"{check.name}: {check.message}" for check in checks if check.result == "fail"]
     proof = [check for check in checks if check.result == "fail" and is_proof(check.name)]
     undecided = [f"{check.name} is unknown: {check.message}" for check in checks if check.result == "unknown"]
-    if proof or (violated and not not_counting):
-        return "Fail", [*violated, *not_counting, *undecided]
-    if not_counting or undecided:
-        return "Inconclusive", [*not_counting, *undecided, *violated]
+    if proof or (violated and not invalidity):
+        return "Fail", [*violated, *invalidity, *undecided]
+    if invalidity or undecided:
+        return "Inconclusive", [*invalidity, *undecided, *violated]
     return "Pass", []
 
 

@@ -31,5 +31,5 @@ def missing_ends(marks: Sequence[Mark], history: Iterable[Event], since_ms: int)
         ends_ns = [released[name] for name in names if name in released]
         if ends_ns:
             at_ms = max(mark.at_ms, since_ms + min(ends_ns) // NS_PER_MS)
-            said = f"{' and '.join(names)} no longer both hold {lock}"
-            yield Mark(at_ms, OVERLAP_ENDED, said, "detail", mark.of, mark.member, clash=clash)
+            text = f"{' and '.join(names)} no longer both hold {lock}"
+            yield Mark(at_ms, OVERLAP_ENDED, text, "detail", mark.of, mark.member, clash=clash)

@@ -34,12 +34,12 @@ class Members:
     def changes(self, events: Sequence[RunEvent]) -> Iterator[System | Tick | Holds | Spread]:
         """A `System` whenever one of its members becomes another, how far each has applied its log, and what
         the system itself shows."""
-        told = [event for event in events if event.source == "member" and event.subject in self._homes]
-        led = {self._homes[event.subject or ""] for event in told if is_election(event)}
-        told = sorted([*told, *self._silent(events)], key=lambda event: event.wall_time)
+        reported = [event for event in events if event.source == "member" and event.subject in self._homes]
+        led = {self._homes[event.subject or ""] for event in reported if is_election(event)}
+        reported = sorted([*reported, *self._silent(events)], key=lambda event: event.wall_time)
         for name in self._views:
             yield self._document(name, self._began_ms, name in led)
-        for event in told:
+        for event in reported:
             member, at_ms = event.subject or "", unix_ms(event.wall_time) or 0
             name = self._homes[member]
             kind = self._ids[name].partition("/")[0]

@@ -88,7 +88,7 @@ def replay(directory: Path, verdict: VerdictDocument | None = None) -> Replay:
         *_loads(run),
         *(change for fault in run.record.faults for change in _fault(run, fault)),
         *marks,
-        *_lies(run),
+        *_wrong_answers(run),
         *_ticks(run, marks),
     ]
     lab = Lab(run.began_ms, run.record.world)
@@ -147,9 +147,9 @@ def _ended_ms(run: Recorded, verdict: VerdictDocument, spans: Sequence[PhaseSpan
     """When there was a verdict. One that was given again, days later, ended nothing; nor did that of a
     simulation, which is given in our time."""
     last_ms = max([run.began_ms, *(each.ended_ms or each.began_ms for each in spans)])
-    told_ms = unix_ms(verdict.ended_at) or 0
+    judged_ms = unix_ms(verdict.ended_at) or 0
     judged_within_ms = 2000 * run.record.check_deadline_s
-    return told_ms if last_ms <= told_ms <= last_ms + judged_within_ms else last_ms
+    return judged_ms if last_ms <= judged_ms <= last_ms + judged_within_ms else last_ms
 
 
 def _load_id(run: Recorded) -> str:
@@ -173,10 +173,10 @@ def _loads(run: Recorded) -> Iterator[Load]:
         pods, system = _writers(run)
     load = Load(since_ms, _load_id(run), system, pods, "running", spec.get("users") or 0)
     yield load
-    for phase, said in (("FinalRead", "finishing"), ("Check", "finished")):
+    for phase, text in (("FinalRead", "finishing"), ("Check", "finished")):
         for each in record.phases:
             if each.name == phase:
-                yield msgspec.structs.replace(load, at_ms=unix_ms(each.started_at) or 0, phase=said)
+                yield msgspec.structs.replace(load, at_ms=unix_ms(each.started_at) or 0, phase=text)
 
 
 def _writers(run: Recorded) -> tuple[tuple[str, ...], str | None]:
@@ -227,12 +227,12 @@ def _fault(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
     ends_ms = None if parsed is None else injected_ms + round(parsed.spec.lasts.ms)
     steps: dict[str, Any] = {"began_ms": began_ms, "ends_ms": ends_ms, "phase": "standing"}
     yield msgspec.structs.replace(document, at_ms=began_ms, **steps)
-    for field, said, phase in (
+    for field, text, phase in (
         ("observed_ms", fault.observed_at, "standing"),
         ("ended_ms", fault.healed_at, "healing"),
         ("verified_ms", fault.heal_verified_at, "over"),
     ):
-        at_ms = unix_ms(said)
+        at_ms = unix_ms(text)
         if at_ms is not None:
             steps |= {field: at_ms, "phase": phase}
             yield msgspec.structs.replace(document, at_ms=max(at_ms, began_ms), **steps)
@@ -259,7 +259,7 @@ def _marks(run: Recorded) -> Iterator[Mark]:
         )
 
 
-def _lies(run: Recorded) -> Iterator[Mark]:
+def _wrong_answers(run: Recorded) -> Iterator[Mark]:
     """Marks the moments at which clients got wrong answers."""
     since_ms = unix_ms(run.record.load_started_at)
     if run.verdict is None or since_ms is None:
@@ -267,8 +267,8 @@ def _lies(run: Recorded) -> Iterator[Mark]:
     for proof in proofs_of(run.verdict.checks, since_ms):
         for one in proof.operations:
             if one.id == proof.misfit and one.to_ms is not None:
-                said = f"client {one.client} {one.did} on {proof.key or 'the key'}, which cannot be true"
-                yield Mark(round(one.to_ms), "WrongAnswer", said, "alarm", _load_id(run), one.member)
+                text = f"client {one.client} {one.did} on {proof.key or 'the key'}, which cannot be true"
+                yield Mark(round(one.to_ms), "WrongAnswer", text, "alarm", _load_id(run), one.member)
 
 
 def _ticks(run: Recorded, marks: Sequence[Mark]) -> Iterator[Change]:
@@ -277,8 +277,8 @@ def _ticks(run: Recorded, marks: Sequence[Mark]) -> Iterator[Change]:
         return
     load = _load_id(run)
     if path.stat().st_size > LONGEST_HISTORY:
-        said = f"the history is longer than {LONGEST_HISTORY // 1024**2} MiB: throughput is not shown"
-        yield Mark(since_ms, "HistoryTooLong", said, "news", load)
+        text = f"the history is longer than {LONGEST_HISTORY // 1024**2} MiB: throughput is not shown"
+        yield Mark(since_ms, "HistoryTooLong", text, "news", load)
         return
     try:
         yield from ticks(path, since_ms, load, _writers(run)[1])

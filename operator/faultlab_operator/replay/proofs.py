@@ -159,7 +159,7 @@ def _gone(check: CheckRecord, writes: Sequence[Mapping[str, Any]], count: int, s
 
 
 def _operation(found: Mapping[str, Any]) -> Operation:
-    """Rebuilds an operation from the output of `linearizability.in_full`."""
+    """Rebuilds an operation from the output of `linearizability.as_evidence`."""
     return Operation(
         found["index"],
         found["process"],
@@ -197,7 +197,7 @@ def _did(one: Operation) -> str:
         return f"changed {_short(one.value[0])} to {_short(one.value[1])}"
     if one.f == "incr":
         return "counted up" if one.result is None else f"counted up to {result}"
-    said = {
+    verbs = {
         "write": f"wrote {value}",
         "put": f"wrote {value}",
         # Lists show as one text, in which each value has its end in it.
@@ -206,7 +206,7 @@ def _did(one: Operation) -> str:
         "acquire": "took the lock",
         "release": "gave the lock back",
     }
-    return said.get(one.f) or f"did {one.f} {value}"
+    return verbs.get(one.f) or f"did {one.f} {value}"
 
 
 def _short(value: Any) -> str:

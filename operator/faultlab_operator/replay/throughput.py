@@ -17,7 +17,7 @@ WRONG_MS: Final = 5000
 """A load's clock that is off by more says nothing of when it answered."""
 
 
-class _Said(NamedTuple):
+class _Sample(NamedTuple):
     at_ms: int
     totals: tuple[int, int, int]
     """ok, fail, info."""
@@ -25,58 +25,58 @@ class _Said(NamedTuple):
     p99_ms: float | None
 
 
-class Pace:
+class Throughput:
     """Converts one load's totals into ticks."""
 
     def __init__(self) -> None:
-        self._said: deque[_Said] = deque(maxlen=KNOWN)
-        self._told = (0, 0, 0)
+        self._samples: deque[_Sample] = deque(maxlen=KNOWN)
+        self._emitted = (0, 0, 0)
         """The sum of all ticks emitted so far."""
-        self._heard_ns = -1
+        self._sampled_ns = -1
 
-    def hear(self, status: LoadStatus, now_ms: int) -> None:
+    def add_status(self, status: LoadStatus, now_ms: int) -> None:
         """Records a status, ignoring duplicates."""
-        if status.monotonic_ns == self._heard_ns:
+        if status.monotonic_ns == self._sampled_ns:
             return
-        self._heard_ns = status.monotonic_ns
+        self._sampled_ns = status.monotonic_ns
         at_ms = unix_ms(status.wall_time) or now_ms
         if abs(at_ms - now_ms) > WRONG_MS:
             at_ms = now_ms
         totals = (status.ok, status.fail, status.info)
-        if self._said and (at_ms <= self._said[-1].at_ms or totals < self._said[-1].totals):
-            self._said.clear()  # another process, or another clock
-        if not self._said:
-            self._told = totals
-        self._said.append(_Said(at_ms, totals, status.window.p50_ms, status.window.p99_ms))
+        if self._samples and (at_ms <= self._samples[-1].at_ms or totals < self._samples[-1].totals):
+            self._samples.clear()  # another process, or another clock
+        if not self._samples:
+            self._emitted = totals
+        self._samples.append(_Sample(at_ms, totals, status.window.p50_ms, status.window.p99_ms))
 
     def knows(self, end_ms: int) -> bool:
         """Whether all is known of the tick that ends then."""
-        return bool(self._said) and self._said[-1].at_ms >= end_ms
+        return bool(self._samples) and self._samples[-1].at_ms >= end_ms
 
     def slice(self, end_ms: int) -> Slice:
         """Returns the counts between the previous slice and `end_ms`."""
         until = self._until(end_ms)
-        ok, fail, info = (max(now - before, 0) for now, before in zip(until, self._told, strict=True))
-        self._told = until
-        window = next((said for said in self._said if said.at_ms >= end_ms), None)
+        ok, fail, info = (max(now - before, 0) for now, before in zip(until, self._emitted, strict=True))
+        self._emitted = until
+        window = next((sample for sample in self._samples if sample.at_ms >= end_ms), None)
         if window is None or not ok:
             return Slice(ok, fail, info)
         return Slice(ok, fail, info, window.p50_ms, window.p99_ms)
 
     def _until(self, moment_ms: int) -> tuple[int, int, int]:
-        before: _Said | None = None
-        for said in self._said:
-            if said.at_ms >= moment_ms:
+        before: _Sample | None = None
+        for sample in self._samples:
+            if sample.at_ms >= moment_ms:
                 if before is None:
-                    return self._told
-                part = (moment_ms - before.at_ms) / (said.at_ms - before.at_ms)
+                    return self._emitted
+                part = (moment_ms - before.at_ms) / (sample.at_ms - before.at_ms)
                 ok, fail, info = (
                     was + round((now - was) * part)
-                    for was, now in zip(before.totals, said.totals, strict=True)
+                    for was, now in zip(before.totals, sample.totals, strict=True)
                 )
                 return ok, fail, info
-            before = said
-        return self._told if before is None else before.totals
+            before = sample
+        return self._emitted if before is None else before.totals
 
 
 def tick_before(now_ms: int) -> int:

@@ -106,7 +106,7 @@ def makes_of(fault: FaultResource) -> str | None:
 def meanings(expect: Sequence[Mapping[str, Any]], checks: Iterable[str]) -> dict[str, str]:
     """Maps expectations and checks to their descriptions, for `Run.meanings`."""
     asked = {expectation(each): each.get("check") or "" for each in expect}
-    return {said: meaning_of(name) for said, name in {**asked, **{name: name for name in checks}}.items()}
+    return {text: meaning_of(name) for text, name in {**asked, **{name: name for name in checks}}.items()}
 
 
 def expectation(each: Mapping[str, Any]) -> str:

@@ -5,7 +5,7 @@ from html import escape
 
 from faultlab_operator.report.series import Bucket, Buckets, Stretch
 from faultlab_operator.report.svg import Linear, area, element, polyline, ticks
-from faultlab_operator.report.time_axis import BOTTOM, TOP, Frame, chart, value_axis
+from faultlab_operator.report.time_axis import BOTTOM, TOP, TimeAxis, chart, value_axis
 
 HEIGHT = 260
 LANE_HEIGHT = 26
@@ -42,12 +42,12 @@ def highest_rate(buckets: Buckets) -> float:
     return max(map(_top, load), default=0) * buckets.per_second
 
 
-def throughput(frame: Frame, buckets: Buckets, highest: float | None = None) -> str:
+def throughput(time_axis: TimeAxis, buckets: Buckets, highest: float | None = None) -> str:
     """Answered reads and writes stacked, those writes marked that are gone in the end; refused and unknown as
     lines. `highest`: of the axis, where several charts are to have one scale."""
     below = HEIGHT - BOTTOM
     y = Linear(0, max(10.0, (highest or highest_rate(buckets)) * 1.2), below, TOP)
-    times = [frame.x(buckets.middle_s(index)) for index in range(len(buckets.buckets))]
+    times = [time_axis.x(buckets.middle_s(index)) for index in range(len(buckets.buckets))]
 
     def line(counts: Sequence[int]) -> list[tuple[float, float]]:
         rates = [count * buckets.per_second for count in counts]
@@ -57,7 +57,7 @@ def throughput(frame: Frame, buckets: Buckets, highest: float | None = None) -> 
     ground = line([0] * len(some))
     reads = line([bucket.reads for bucket in some])
     both = line([bucket.reads + bucket.writes for bucket in some])
-    axis = value_axis(frame, [(y(value), f"{value:g}") for value in ticks(0, y.high, 5)], "operations/s")
+    axis = value_axis(time_axis, [(y(value), f"{value:g}") for value in ticks(0, y.high, 5)], "operations/s")
     body = [
         area(reads, ground, "reads"),
         area(both, reads, "writes"),
@@ -65,11 +65,13 @@ def throughput(frame: Frame, buckets: Buckets, highest: float | None = None) -> 
         polyline(line([bucket.refused for bucket in some]), "refused"),
         polyline(line([bucket.unknown for bucket in some]), "unknown"),
     ]
-    return chart(frame, HEIGHT, "Operations per second over time", axis, body, named=True)
+    return chart(time_axis, HEIGHT, "Operations per second over time", axis, body, named=True)
 
 
 def lanes(
-    frame: Frame, roles: Mapping[str, Sequence[Stretch]], cut_off: Mapping[str, Sequence[tuple[float, float]]]
+    time_axis: TimeAxis,
+    roles: Mapping[str, Sequence[Stretch]],
+    cut_off: Mapping[str, Sequence[tuple[float, float]]],
 ) -> str:
     """One lane a member, coloured by role, under a legend; `cut_off` are the times at which it was on the
     cut-off side."""
@@ -78,15 +80,15 @@ def lanes(
     body: list[str] = []
     for row, (member, stretches) in enumerate(roles.items()):
         y = TOP + row * LANE_HEIGHT
-        body.append(element("text", member, class_="tick", x=frame.left - 8, y=y + 17, text_anchor="end"))
-        body += _lane(frame, stretches, y, colours)
+        body.append(element("text", member, class_="tick", x=time_axis.left - 8, y=y + 17, text_anchor="end"))
+        body += _lane(time_axis, stretches, y, colours)
         for start_s, end_s in cut_off.get(member, ()):
-            x1, x2 = frame.x(max(start_s, frame.start_s)), frame.x(min(end_s, frame.end_s))
+            x1, x2 = time_axis.x(max(start_s, time_axis.start_s)), time_axis.x(min(end_s, time_axis.end_s))
             if x2 > x1:
                 body.append(
                     element("rect", class_="cut-off", x=x1, y=y + 3, width=x2 - x1, height=LANE_HEIGHT - 6)
                 )
-    drawn = chart(frame, height, "Each member's role over time", [], body, named=False)
+    drawn = chart(time_axis, height, "Each member's role over time", [], body, named=False)
     return _legend(roles, colours) + drawn
 
 
@@ -108,14 +110,16 @@ def _legend(roles: Mapping[str, Sequence[Stretch]], colours: Mapping[str, str]) 
     return f'<p class="legend">{keys}<span class="swatch hatched">could not talk to a majority</span></p>'
 
 
-def _lane(frame: Frame, stretches: Sequence[Stretch], y: float, colours: Mapping[str, str]) -> Iterator[str]:
+def _lane(
+    time_axis: TimeAxis, stretches: Sequence[Stretch], y: float, colours: Mapping[str, str]
+) -> Iterator[str]:
     """One shape for each colour. What would be narrower than a pixel beside the last is left out: members
     that cannot agree change their roles thousands of times."""
     shapes: dict[str, list[str]] = {}
     labels = []
     drawn_to = 0.0
     for stretch in stretches:
-        x1, x2 = frame.x(stretch.start_s), frame.x(stretch.end_s)
+        x1, x2 = time_axis.x(stretch.start_s), time_axis.x(stretch.end_s)
         if x2 < drawn_to + 1:
             continue
         drawn_to = x2

@@ -13,16 +13,16 @@ from pydantic import ValidationError
 from faultlab.contract.observatory import Change
 from faultlab.contract.run import VerdictDocument
 from faultlab_operator.common.formatting import duration
-from faultlab_operator.judge.availability import silences
+from faultlab_operator.judge.availability import write_gaps
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.story.availability import PAUSE_NS
 from faultlab_operator.report import charts
-from faultlab_operator.report.embedded_replay import packed
+from faultlab_operator.report.embedded_replay import embed_replay
 from faultlab_operator.report.formatting import milliseconds, number, share
 from faultlab_operator.report.heat import compared
-from faultlab_operator.report.page import MAX_BYTES, frame_of, lanes_of, page
+from faultlab_operator.report.page import MAX_BYTES, lanes_of, page, time_axis_of
 from faultlab_operator.report.series import bucketed
-from faultlab_operator.report.time_axis import Frame
+from faultlab_operator.report.time_axis import TimeAxis
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems import SYSTEMS
 
@@ -127,14 +127,18 @@ def numbers(before: Judged, after: Judged) -> list[Difference]:
 def render_comparison(before: Judged, after: Judged) -> str:
     """The page as text."""
     made = [bucketed(each.run.operations, each.run.gone) for each in (before, after)]
-    frames = _on_one_axis([frame_of(each.run, own) for each, own in zip((before, after), made, strict=True)])
+    time_axes = _on_one_axis(
+        [time_axis_of(each.run, own) for each, own in zip((before, after), made, strict=True)]
+    )
     highest = max(map(charts.highest_rate, made))
     parts = {}
-    for name, judged, own, frame in zip(("before", "after"), (before, after), made, frames, strict=True):
+    for name, judged, own, time_axis in zip(
+        ("before", "after"), (before, after), made, time_axes, strict=True
+    ):
         parts[f"{name}_run"] = html.escape(_called(judged.verdict))
         parts[f"{name}_verdict"] = judged.verdict.verdict
-        parts[f"{name}_throughput"] = charts.throughput(frame, own, highest)
-        parts[f"{name}_lanes"] = lanes_of(judged.run, frame)
+        parts[f"{name}_throughput"] = charts.throughput(time_axis, own, highest)
+        parts[f"{name}_lanes"] = lanes_of(judged.run, time_axis)
         parts[f"{name}_story"] = "".join(
             f"<li>{html.escape(sentence)}</li>" for sentence in judged.verdict.story
         )
@@ -149,7 +153,7 @@ def render_comparison(before: Judged, after: Judged) -> str:
         replays=_replays((before, after), (MAX_BYTES - RESERVE - taken) // 2),
         legend=charts.legend(gone=bool(before.run.gone or after.run.gone)),
         title=html.escape(str(after.run.record.spec.get("title") or after.verdict.scenario)),
-        heat_maps=compared(before.verdict.heat_maps, after.verdict.heat_maps, frames),
+        heat_maps=compared(before.verdict.heat_maps, after.verdict.heat_maps, time_axes),
         changes=_changes(changes),
         numbers=_rows(numbers(before, after)),
     )
@@ -157,7 +161,7 @@ def render_comparison(before: Judged, after: Judged) -> str:
 
 def _replays(runs: Sequence[Judged], limit: int) -> str:
     """Embeds the replays, each within `limit` characters; empty if one does not fit."""
-    found = [packed(each.changes, (), limit) if each.changes else None for each in runs]
+    found = [embed_replay(each.changes, (), limit) if each.changes else None for each in runs]
     return "".join(
         f'<script type="text/plain" data-title="{html.escape(_called(each.verdict))}">{replay.text}</script>'
         for each, replay in zip(runs, found, strict=True)
@@ -165,18 +169,18 @@ def _replays(runs: Sequence[Judged], limit: int) -> str:
     )
 
 
-def _on_one_axis(frames: Sequence[Frame]) -> list[Frame]:
+def _on_one_axis(time_axes: Sequence[TimeAxis]) -> list[TimeAxis]:
     """Frames that show as much before and after their zero: the first fault, or the load's beginning."""
-    with_faults = all(frame.bands for frame in frames)
-    zeros = [min(band.start_s for band in frame.bands) if with_faults else 0.0 for frame in frames]
-    pairs = list(zip(frames, zeros, strict=True))
-    lead = max(zero - frame.start_s for frame, zero in pairs)
-    rest = max(frame.end_s - zero for frame, zero in pairs)
+    with_faults = all(time_axis.bands for time_axis in time_axes)
+    zeros = [min(band.start_s for band in time_axis.bands) if with_faults else 0.0 for time_axis in time_axes]
+    pairs = list(zip(time_axes, zeros, strict=True))
+    lead = max(zero - time_axis.start_s for time_axis, zero in pairs)
+    rest = max(time_axis.end_s - zero for time_axis, zero in pairs)
     since = "the fault began" if with_faults else "the load began"
-    left = max(frame.left for frame in frames)
+    left = max(time_axis.left for time_axis in time_axes)
     return [
-        replace(frame, start_s=zero - lead, end_s=zero + rest, zero_s=zero, zero=since, left=left)
-        for frame, zero in pairs
+        replace(time_axis, start_s=zero - lead, end_s=zero + rest, zero_s=zero, zero=since, left=left)
+        for time_axis, zero in pairs
     ]
 
 
@@ -214,7 +218,7 @@ def _shown(value: Any) -> str:
 
 def _numbers(judged: Judged) -> list[tuple[str, str]]:
     verdict, operations = judged.verdict, judged.verdict.operations
-    lengths = [gap.end_ns - gap.start_ns for gap in silences(judged.run.operations)]
+    lengths = [gap.end_ns - gap.start_ns for gap in write_gaps(judged.run.operations)]
     standing_ns = sum(length for length in lengths if length >= PAUSE_NS)
     return [
         ("verdict", verdict.verdict),

@@ -22,7 +22,7 @@ class Recording(msgspec.Struct, frozen=True):
     proofs: tuple[Proof, ...] = ()
 
 
-class Packed(NamedTuple):
+class EmbeddedReplay(NamedTuple):
     """An encoded replay, which `web/src/report.ts` decodes."""
 
     text: str
@@ -31,12 +31,12 @@ class Packed(NamedTuple):
     """Where it ends, if the rest did not fit."""
 
 
-def packed(changes: Sequence[Change], proofs: Sequence[Proof], limit: int) -> Packed | None:
+def embed_replay(changes: Sequence[Change], proofs: Sequence[Proof], limit: int) -> EmbeddedReplay | None:
     """Encodes a replay in `limit` characters, dropping details and then the end; None if too little is
     left."""
     text = _pack(changes, proofs)
     if len(text) <= limit:
-        return Packed(text)
+        return EmbeddedReplay(text)
     kept = [each for each in changes if not (isinstance(each, Mark) and each.weight == "detail")]
     text, whole = _pack(kept, proofs), len(kept)
     while len(text) > limit:
@@ -44,7 +44,7 @@ def packed(changes: Sequence[Change], proofs: Sequence[Proof], limit: int) -> Pa
         if len(kept) < FEWEST:
             return None
         text = _pack(kept, proofs)
-    return Packed(text, None if len(kept) == whole else kept[-1].at_ms)
+    return EmbeddedReplay(text, None if len(kept) == whole else kept[-1].at_ms)
 
 
 def _pack(changes: Sequence[Change], proofs: Sequence[Proof]) -> str:

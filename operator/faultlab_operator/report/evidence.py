@@ -29,25 +29,25 @@ def evidence(found: Any) -> str:
 
 
 def _window(key: str, operations: Sequence[Mapping[str, Any]]) -> str:
-    said = (
+    text = (
         f"<p>These {len(operations)} operations on key <code>{escape(key)}</code> have no order in which "
         "every answer makes sense, whenever each took effect between its start and its end.</p>"
     )
-    return said + _table(operations)
+    return text + _table(operations)
 
 
 def describe(op: Mapping[str, Any]) -> str:
     """`read → 17`, `write 17`, `cas 16 → 17 (unknown)`."""
     asked = op.get("value")
     if op["f"] in ("read", "get"):
-        said = f"{op['f']} → {op.get('result') if op.get('result') is not None else 'nothing'}"
+        text = f"{op['f']} → {op.get('result') if op.get('result') is not None else 'nothing'}"
     elif op["f"] == "cas" and isinstance(asked, Sequence) and len(asked) == 2:
-        said = f"cas {asked[0]} → {asked[1]}"
+        text = f"cas {asked[0]} → {asked[1]}"
     elif op["f"] == "incr":
-        said = "incr" if op.get("result") is None else f"incr → {op['result']}"
+        text = "incr" if op.get("result") is None else f"incr → {op['result']}"
     else:
-        said = f"{op['f']} {asked}"
-    return said if op["outcome"] == "ok" else f"{said} ({'unknown' if op['outcome'] == 'info' else 'failed'})"
+        text = f"{op['f']} {asked}"
+    return text if op["outcome"] == "ok" else f"{text} ({'unknown' if op['outcome'] == 'info' else 'failed'})"
 
 
 def _table(operations: Sequence[Mapping[str, Any]]) -> str:
@@ -68,7 +68,7 @@ def _table(operations: Sequence[Mapping[str, Any]]) -> str:
 
 
 def _gone(writes: Sequence[Mapping[str, Any]], count: int) -> str:
-    said = (
+    text = (
         f"<p>{_first(writes, count)} Clients were told that these writes had succeeded. The last reads of "
         "their keys show neither them nor a later write.</p>"
     )
@@ -77,11 +77,11 @@ def _gone(writes: Sequence[Mapping[str, Any]], count: int) -> str:
         for write in writes
     ]
     heads = ("acknowledged (s)", "by", "key", "operation", "client")
-    return f'{said}<div class="long">{table(heads, rows)}</div>'
+    return f'{text}<div class="long">{table(heads, rows)}</div>'
 
 
 def _stale(reads: Sequence[Mapping[str, Any]], count: int) -> str:
-    said = (
+    text = (
         f"<p>{_first(reads, count)} Each of these reads misses a write that had succeeded before the "
         "read began.</p>"
     )
@@ -98,7 +98,7 @@ def _stale(reads: Sequence[Mapping[str, Any]], count: int) -> str:
         for read in reads
     ]
     heads = ("began (s)", "at", "key", "read", "should show", "acknowledged (s)", "by")
-    return f'{said}<div class="long">{table(heads, rows)}</div>'
+    return f'{text}<div class="long">{table(heads, rows)}</div>'
 
 
 def _first(shown: Sequence[object], count: int) -> str:

@@ -17,23 +17,23 @@ from faultlab_operator.common.formatting import in_term
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.reachability import hearing_under, leader_title
+from faultlab_operator.judge.reachability import leader_title, reachability_during
 from faultlab_operator.judge.story import topology
 from faultlab_operator.judge.story.availability import is_unequal_cas
 from faultlab_operator.judge.story.faults import describe_restarts
-from faultlab_operator.judge.story.summary import gist, outcome
+from faultlab_operator.judge.story.summary import outcome, summarize
 from faultlab_operator.judge.validity import history_ns
 from faultlab_operator.replay.proofs import proofs_of
 from faultlab_operator.replay.view_model import unix_ms
 from faultlab_operator.report import charts, reproduce
-from faultlab_operator.report.embedded_replay import packed
+from faultlab_operator.report.embedded_replay import embed_replay
 from faultlab_operator.report.formatting import number, tiles
 from faultlab_operator.report.glossary import explained
 from faultlab_operator.report.heat import heat_maps
 from faultlab_operator.report.inline import source_hash
 from faultlab_operator.report.sections import checks, event_list, facts, faults, phases, side_by_side, tables
 from faultlab_operator.report.series import Buckets, bucketed, role_lanes
-from faultlab_operator.report.time_axis import Band, Frame, Mark, room_for
+from faultlab_operator.report.time_axis import Band, Mark, TimeAxis, room_for
 from faultlab_operator.runs.record import RunRecord
 
 POLICY: Final = (
@@ -55,9 +55,9 @@ MAX_MARKS: Final = 40
 def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change] = ()) -> str:
     """The page as text. `changes` are those of the run's `Replay`; without any there is only the drawing."""
     buckets = bucketed(run.operations, run.gone)
-    frame = frame_of(run, buckets)
+    time_axis = time_axis_of(run, buckets)
     unequal = sum(1 for operation in run.operations if is_unequal_cas(operation))
-    summary, numbers = gist(verdict), tiles(verdict, unequal)
+    summary, numbers = summarize(verdict), tiles(verdict, unequal)
     description = str(run.record.spec.get("description") or "")
     parts = {
         "title": html.escape(str(run.record.spec.get("title") or verdict.scenario)),
@@ -74,9 +74,9 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         ),
         "tiles": numbers,
         "compared": side_by_side(verdict.parts),
-        "heat_maps": heat_maps(verdict.heat_maps, frame) + tables(verdict.tables),
+        "heat_maps": heat_maps(verdict.heat_maps, time_axis) + tables(verdict.tables),
         "legend": charts.legend(gone=bool(run.gone)),
-        "throughput": charts.throughput(frame, buckets),
+        "throughput": charts.throughput(time_axis, buckets),
         "checks": checks(verdict.checks),
         "faults": faults(verdict.faults, _all_members(run)),
         "events": event_list(run.events),
@@ -85,7 +85,7 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         "manifest": html.escape(reproduce.manifest_text(verdict)),
         "versions": facts({"seed": number(verdict.seed, group=False), **verdict.versions}),
     }
-    still = lanes_of(run, frame)
+    still = lanes_of(run, time_axis)
     taken = sum(len(part.encode()) for part in (*parts.values(), still, _built(SCRIPT), _built(STYLE)))
     proofs = tuple(proofs_of(verdict.checks, unix_ms(run.record.load_started_at) or 0))
     return page("page.html", **parts, replay=replay(changes, proofs, still, MAX_BYTES - taken))
@@ -110,7 +110,7 @@ def replay(changes: Sequence[Change], proofs: Sequence[Proof], still: str, limit
     drawing = f'<section class="card still">{heads}{still}</section>'
     if not changes:
         return drawing
-    found = packed(changes, proofs, limit)
+    found = embed_replay(changes, proofs, limit)
     if found is None:
         return drawing
     cut = ""
@@ -123,7 +123,7 @@ def replay(changes: Sequence[Change], proofs: Sequence[Proof], still: str, limit
     return f'<div data-replay>{cut}<script type="text/plain">{found.text}</script>{drawing}</div>'
 
 
-def frame_of(run: RecordedRun, buckets: Buckets) -> Frame:
+def time_axis_of(run: RecordedRun, buckets: Buckets) -> TimeAxis:
     """The time axis of all the run's charts, with its faults and elections."""
     start, end = buckets.start_s, max(buckets.end_s, buckets.start_s + 1)
     bands, marks = [], []
@@ -140,7 +140,7 @@ def frame_of(run: RecordedRun, buckets: Buckets) -> Frame:
             for event in run.events
             if is_election(event) and event.time_ns is not None and event.time_ns >= start * NS_PER_S
         ]
-    return Frame(start, end, tuple(bands), tuple(marks[:MAX_MARKS]), left=room_for(_all_members(run)))
+    return TimeAxis(start, end, tuple(bands), tuple(marks[:MAX_MARKS]), left=room_for(_all_members(run)))
 
 
 def _elected(event: RunEvent, record: RunRecord) -> str:
@@ -150,22 +150,22 @@ def _elected(event: RunEvent, record: RunRecord) -> str:
 
 def _label(fault: FaultRecord, record: RunRecord) -> str:
     """Returns the label of a fault's band."""
-    hearing = hearing_under(fault, record)
-    return (fault.does or fault.name) if hearing.whole else topology.label(hearing)
+    reachability = reachability_during(fault, record)
+    return (fault.does or fault.name) if reachability.whole else topology.label(reachability)
 
 
-def lanes_of(run: RecordedRun, frame: Frame) -> str:
+def lanes_of(run: RecordedRun, time_axis: TimeAxis) -> str:
     """The role that each member believed it had."""
-    roles = role_lanes(run.events, _all_members(run), frame.start_s, frame.end_s)
+    roles = role_lanes(run.events, _all_members(run), time_axis.start_s, time_axis.end_s)
     cut_off: dict[str, list[tuple[float, float]]] = {}
-    faults_and_bands = zip((f for f in run.record.faults if f.injected_at), frame.bands, strict=False)
+    faults_and_bands = zip((f for f in run.record.faults if f.injected_at), time_axis.bands, strict=False)
     for fault, band in faults_and_bands:
-        hearing = hearing_under(fault, run.record)
-        for member in hearing.members:
-            if not hearing.can_lead(member):
+        reachability = reachability_during(fault, run.record)
+        for member in reachability.members:
+            if not reachability.can_lead(member):
                 cut_off.setdefault(member, []).append((band.start_s, band.end_s))
-    telling = {member: lane for member, lane in roles.items() if lane or member in cut_off}
-    return charts.lanes(frame, telling or roles, cut_off)
+    shown = {member: lane for member, lane in roles.items() if lane or member in cut_off}
+    return charts.lanes(time_axis, shown or roles, cut_off)
 
 
 def _all_members(run: RecordedRun) -> list[str]:

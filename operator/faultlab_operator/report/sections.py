@@ -18,8 +18,8 @@ SIGNS: Final = {"pass": "✓", "fail": "✗", "unknown": "?"}
 
 def section(title: str, body: str, about: str = "") -> str:
     """A card of the page; `body` is markup."""
-    said = f'<p class="soft">{escape(about)}</p>' if about else ""
-    return f'<section class="card"><h2>{escape(title)}</h2>{said}{body}</section>'
+    text = f'<p class="soft">{escape(about)}</p>' if about else ""
+    return f'<section class="card"><h2>{escape(title)}</h2>{text}{body}</section>'
 
 
 def checks(records: Sequence[CheckRecord]) -> str:
@@ -90,9 +90,9 @@ def _fault(record: FaultRecord, members: Sequence[str]) -> str:
         for name, meaning, at in steps
     ]
     does = f"It {record.does}. " if record.does and not cut else ""
-    said = f"<p>{escape(does + record.message)}</p>" if does or record.message else ""
+    text = f"<p>{escape(does + record.message)}</p>" if does or record.message else ""
     return (
-        f"<h3>{escape(record.name)} <span class='soft'>{escape(record.kind)}</span></h3>{said}"
+        f"<h3>{escape(record.name)} <span class='soft'>{escape(record.kind)}</span></h3>{text}"
         f'<div class="two"><div>{table(("step", "time (UTC)", "since it began", "meaning"), rows)}</div>'
         f"<div>{_matrix(record, members)}</div></div>"
     )
@@ -116,8 +116,8 @@ def _matrix(record: FaultRecord, members: Sequence[str]) -> str:
         cells = []
         for source in names:
             kind = "self" if source == target else "cut" if (source, target) in cut else ""
-            said = f"{target} {'does not hear' if kind == 'cut' else 'hears'} {source}"
-            title = "" if kind == "self" else f' title="{escape(said)}"'
+            text = f"{target} {'does not hear' if kind == 'cut' else 'hears'} {source}"
+            title = "" if kind == "self" else f' title="{escape(text)}"'
             cells.append(f'<td class="{kind}"{title}>{"✕" if kind == "cut" else ""}</td>')
         rows.append(f"<tr><th>{escape(target)}</th>{''.join(cells)}</tr>")
     return (

@@ -112,7 +112,7 @@ def role_lanes(
     """Each member's roles between the two times, from its own events."""
     lanes: dict[str, list[Stretch]] = {}
     for member in members:
-        said = [
+        changes = [
             (event.time_ns / NS_PER_S, role, event.term, event.type == "LeaderElected" or role == "leader")
             for event in events
             if event.source == "member"
@@ -120,16 +120,16 @@ def role_lanes(
             and event.time_ns is not None
             and (role := event.role or _ROLES.get(event.type))
         ]
-        lanes[member] = _stretches(sorted(said, key=lambda each: each[0]), start_s, end_s)
+        lanes[member] = _stretches(sorted(changes, key=lambda each: each[0]), start_s, end_s)
     return lanes
 
 
 def _stretches(
-    said: Sequence[tuple[float, str, int | None, bool]], start_s: float, end_s: float
+    changes: Sequence[tuple[float, str, int | None, bool]], start_s: float, end_s: float
 ) -> list[Stretch]:
     stretches: list[Stretch] = []
-    for index, (at, role, term, leads) in enumerate(said):
-        until = said[index + 1][0] if index + 1 < len(said) else end_s
+    for index, (at, role, term, leads) in enumerate(changes):
+        until = changes[index + 1][0] if index + 1 < len(changes) else end_s
         begin, end = max(at, start_s), min(until, end_s)
         if end <= begin:
             continue

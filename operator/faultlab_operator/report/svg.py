@@ -9,12 +9,12 @@ from html import escape
 def element(tag: str, text: str = "", **attributes: object) -> str:
     """`class_` becomes class, other underscores hyphens; None leaves an attribute out. `text` is escaped."""
     inner = escape(text, quote=False)
-    said = "".join(
+    attrs = "".join(
         f' {name.rstrip("_").replace("_", "-")}="{escape(_text(value))}"'
         for name, value in attributes.items()
         if value is not None
     )
-    return f"<{tag}{said}>{inner}</{tag}>" if inner else f"<{tag}{said}/>"
+    return f"<{tag}{attrs}>{inner}</{tag}>" if inner else f"<{tag}{attrs}/>"
 
 
 def _text(value: object) -> str:

@@ -34,7 +34,7 @@ class Mark:
 
 
 @dataclass(frozen=True)
-class Frame:
+class TimeAxis:
     """One time axis for all charts, so that the same moment stands at the same place."""
 
     start_s: float
@@ -58,48 +58,51 @@ def room_for(names: Sequence[str]) -> int:
 
 
 def chart(
-    frame: Frame, height: int, title: str, back: Sequence[str], body: Sequence[str], *, named: bool
+    time_axis: TimeAxis, height: int, title: str, back: Sequence[str], body: Sequence[str], *, named: bool
 ) -> str:
     """A whole chart: `back` lies under the fault's band, `body` above it; with `named`, who and what."""
     below = height - BOTTOM
     parts = [
         *back,
-        *_bands(frame, below, named=named),
+        *_bands(time_axis, below, named=named),
         *body,
-        *_marks(frame, below, named=named),
-        *_time_axis(frame, below),
+        *_marks(time_axis, below, named=named),
+        *_time_axis(time_axis, below),
     ]
     inner = element("title", title) + "".join(parts)
     drawn = f'<svg class="chart" viewBox="0 0 {WIDTH} {height}" role="img">{inner}</svg>'
     return f'<div class="scroll">{drawn}</div>'
 
 
-def value_axis(frame: Frame, places: Sequence[tuple[float, str]], unit: str) -> list[str]:
+def value_axis(time_axis: TimeAxis, places: Sequence[tuple[float, str]], unit: str) -> list[str]:
     """Lines across with their labels; `places` are (y, label)."""
     lines = []
     for y, label in places:
-        lines.append(element("line", class_="grid", x1=frame.left, x2=WIDTH - RIGHT, y1=y, y2=y))
-        lines.append(element("text", label, class_="tick", x=frame.left - 8, y=y + 4, text_anchor="end"))
+        lines.append(element("line", class_="grid", x1=time_axis.left, x2=WIDTH - RIGHT, y1=y, y2=y))
+        lines.append(element("text", label, class_="tick", x=time_axis.left - 8, y=y + 4, text_anchor="end"))
     lines.append(element("text", unit, class_="unit", x=6, y=TOP - 14))
     return lines
 
 
-def _time_axis(frame: Frame, below: float) -> list[str]:
-    parts = [element("line", class_="axis", x1=frame.left, x2=WIDTH - RIGHT, y1=below, y2=below)]
-    for value in ticks(frame.start_s - frame.zero_s, frame.end_s - frame.zero_s, 12):
-        x = frame.x(value + frame.zero_s)
+def _time_axis(time_axis: TimeAxis, below: float) -> list[str]:
+    parts = [element("line", class_="axis", x1=time_axis.left, x2=WIDTH - RIGHT, y1=below, y2=below)]
+    for value in ticks(time_axis.start_s - time_axis.zero_s, time_axis.end_s - time_axis.zero_s, 12):
+        x = time_axis.x(value + time_axis.zero_s)
         parts.append(element("line", class_="axis", x1=x, x2=x, y1=below, y2=below + 5))
         parts.append(element("text", f"{value:g}", class_="tick", x=x, y=below + 18, text_anchor="middle"))
-    label = f"seconds since {frame.zero}"
+    label = f"seconds since {time_axis.zero}"
     parts.append(element("text", label, class_="unit", x=WIDTH - RIGHT, y=below + 31, text_anchor="end"))
     return parts
 
 
-def _bands(frame: Frame, below: float, *, named: bool) -> list[str]:
+def _bands(time_axis: TimeAxis, below: float, *, named: bool) -> list[str]:
     parts = []
     free_from = 0.0
-    for band in frame.bands:
-        x1, x2 = frame.x(max(band.start_s, frame.start_s)), frame.x(min(band.end_s, frame.end_s))
+    for band in time_axis.bands:
+        x1, x2 = (
+            time_axis.x(max(band.start_s, time_axis.start_s)),
+            time_axis.x(min(band.end_s, time_axis.end_s)),
+        )
         if x2 <= x1:
             continue
         parts.append(element("rect", class_="band", x=x1, y=TOP, width=x2 - x1, height=below - TOP))
@@ -122,14 +125,14 @@ def _fitting(label: str, room: float) -> str:
     return f"{label[: letters - 1]}…" if letters >= MIN_LABEL else ""
 
 
-def _marks(frame: Frame, below: float, *, named: bool) -> list[str]:
+def _marks(time_axis: TimeAxis, below: float, *, named: bool) -> list[str]:
     """Labels that would overlap go one line lower, as far as there is room."""
     parts: list[str] = []
     free_from = [0.0] * LABEL_ROWS
-    for mark in sorted(frame.marks, key=lambda each: each.at_s):
-        if not frame.start_s <= mark.at_s <= frame.end_s:
+    for mark in sorted(time_axis.marks, key=lambda each: each.at_s):
+        if not time_axis.start_s <= mark.at_s <= time_axis.end_s:
             continue
-        x = frame.x(mark.at_s)
+        x = time_axis.x(mark.at_s)
         parts.append(element("line", class_="mark", x1=x, x2=x, y1=TOP, y2=below))
         row = next((row for row, free in enumerate(free_from) if free <= x), None)
         if not named or row is None:

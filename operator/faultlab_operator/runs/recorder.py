@@ -47,7 +47,7 @@ class Recorder:
         except OSError as error:
             self._give_up(error)
         self._seen: set[_Identity] = {_identity(event) for event in known}
-        self._told = {(event.source, event.type, event.subject) for event in known}
+        self._added = {(event.source, event.type, event.subject) for event in known}
         self._next = max((event.id for event in known), default=0) + 1
         self.dropped = 0
         self.load_start_ns: int | None = None
@@ -93,7 +93,7 @@ class Recorder:
             return None
         return event
 
-    def tell_once(
+    def add_once(
         self,
         source: Literal["scenario", "fault", "load"],
         type_: str,
@@ -103,9 +103,9 @@ class Recorder:
         subject: str,
     ) -> RunEvent | None:
         """Records an event without a timestamp of its own, at most once per type and subject."""
-        if (source, type_, subject) in self._told:
+        if (source, type_, subject) in self._added:
             return None
-        self._told.add((source, type_, subject))
+        self._added.add((source, type_, subject))
         return self.add(source, type_, message, now, subject=subject)
 
     def add_member_event(self, event: MemberEvent) -> RunEvent | None:

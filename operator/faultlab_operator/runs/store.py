@@ -60,15 +60,15 @@ class RunStore:
     def find(self, namespace: str, name: str, uid: str | None) -> StoredRun | None:
         """The run of this uid; without one (the scenario is deleted) the newest of that name."""
         if uid is not None:
-            return _look(self.path(namespace, name, uid))
-        return max(self._looks(f"{namespace}/{name}/*"), key=started, default=None)
+            return _read_run(self.path(namespace, name, uid))
+        return max(self._scan(f"{namespace}/{name}/*"), key=started, default=None)
 
     def by_uid(self, uid: str) -> StoredRun | None:
-        return next(self._looks(f"*/*/{uid}"), None)
+        return next(self._scan(f"*/*/{uid}"), None)
 
     def runs(self, namespace: str | None = None, name: str | None = None) -> list[StoredRun]:
         """All runs, of a namespace or a name if given, oldest first."""
-        return sorted(self._looks(f"{namespace or '*'}/{name or '*'}/*"), key=started)
+        return sorted(self._scan(f"{namespace or '*'}/{name or '*'}/*"), key=started)
 
     def settle(self, run: StoredRun, summary: RunSummary) -> None:
         """Writes down how the run ended. Raises OSError."""
@@ -83,9 +83,9 @@ class RunStore:
             except OSError:
                 return  # other runs live there
 
-    def _looks(self, pattern: str) -> Iterator[StoredRun]:
+    def _scan(self, pattern: str) -> Iterator[StoredRun]:
         for path in self._root.glob(pattern):
-            run = _look(path)
+            run = _read_run(path)
             if run is not None:
                 yield run
 
@@ -103,7 +103,7 @@ def verdict_of(run: StoredRun) -> VerdictDocument | None:
         return None
 
 
-def _look(path: Path) -> StoredRun | None:
+def _read_run(path: Path) -> StoredRun | None:
     """Reads a run's directory; None if it does not exist."""
     sizes: dict[str, int] = {}
     try:

@@ -56,7 +56,7 @@ def beyond_judging(scenario: Scenario, cache: Cache | None = None) -> list[str]:
             parts += SYSTEMS[key.kind].parts(manifest) if manifest else ()
     kinds = [system.kind for system in systems_of(scenario)]
     expect, has_load = [each.wire() for each in scenario.spec.expect], scenario.spec.load is not None
-    return expectations.objections(expect, kinds, parts, has_load=has_load)
+    return expectations.expectation_errors(expect, kinds, parts, has_load=has_load)
 
 
 def without_aim(scenario: Scenario) -> list[str]:

@@ -3,7 +3,7 @@
 import subprocess
 import sys
 
-from faultlab_operator.http.observatory.keys import WAYS
+from faultlab_operator.http.observatory.keys import KEY_CLIENTS
 from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS
 
 
@@ -14,4 +14,4 @@ def test_the_judge_and_the_models_load_without_the_network_libraries() -> None:
 
 
 def test_the_page_has_a_client_for_every_key_value_protocol() -> None:
-    assert WAYS.keys() == KEY_VALUE_PROTOCOLS
+    assert KEY_CLIENTS.keys() == KEY_VALUE_PROTOCOLS

@@ -54,21 +54,21 @@ async def test_each_load_is_told_all_once_and_then_what_is_new(lab: FakeLab) -> 
     journal.add(_system(OURS), 0)
     journal.add(_system(THEIRS), 0)
     lab.cache.put(_load_test())
-    await news.look()
+    await news.publish()
     assert lab.hub.told == []
     lab.hub.load(ok=1)
-    await news.look()
-    await news.look()
+    await news.publish()
+    await news.publish()
     (first,) = lab.hub.told
     assert first.page == "http://lab/"
     assert [type(each) for each in first.changes] == [Lab]
     assert first.changes[0].systems == (_system(OURS),)  # type: ignore[union-attr]
     journal.add(_system(OURS, "demo-1"), 0)
     journal.add(_system(THEIRS, "other-1"), 0)
-    await news.look()
+    await news.publish()
     assert lab.hub.told[1].changes == (_system(OURS, "demo-1"),)
     lab.cache.put(_load_test("2"))
-    await news.look()
+    await news.publish()
     assert [type(each) for each in lab.hub.told[2].changes] == [Lab], (
         "another load of this name knows nothing"
     )
@@ -82,10 +82,10 @@ async def test_a_load_that_takes_no_news_is_left_alone_for_a_while(
     lab.cache.put(_load_test())
     lab.hub.load(ok=1)
     lab.hub.takes_news = False
-    await news.look()
+    await news.publish()
     lab.hub.takes_news = True
-    await news.look()
+    await news.publish()
     assert lab.hub.told == []
     await asyncio.sleep(0.06)
-    await news.look()
+    await news.publish()
     assert len(lab.hub.told) == 1

@@ -10,7 +10,7 @@ from faultlab.contract.load import LoadStatus, LoadWindow
 from faultlab.contract.observatory import Change, Gone, Lab, Spread, System, Tick
 from faultlab_operator.common.times import format_time
 from faultlab_operator.http.observatory.journal import AT_ONCE_BYTES, Journal
-from faultlab_operator.replay.throughput import Pace
+from faultlab_operator.replay.throughput import Throughput
 
 
 def system(at_ms: int, name: str = "demo", leader: str | None = None) -> System:
@@ -133,28 +133,28 @@ def said(after_ms: int, ok: int, info: int = 0) -> LoadStatus:
 
 
 def test_ticks_add_up_to_what_the_load_has_counted() -> None:
-    pace = Pace()
+    pace = Throughput()
     for after_ms, ok in ((0, 10), (310, 41), (590, 70), (1020, 111)):
-        pace.hear(said(after_ms, ok), NOW_MS + after_ms)
-        pace.hear(said(after_ms, ok), NOW_MS + after_ms + 50)
+        pace.add_status(said(after_ms, ok), NOW_MS + after_ms)
+        pace.add_status(said(after_ms, ok), NOW_MS + after_ms + 50)
     found = [pace.slice(NOW_MS + end_ms).ok for end_ms in (250, 500, 750, 1000)]
     assert found == [25, 26, 24, 24]
     assert not pace.knows(NOW_MS + 1250)
-    pace.hear(said(1300, 111), NOW_MS + 1300)
+    pace.add_status(said(1300, 111), NOW_MS + 1300)
     assert sum(found) + pace.slice(NOW_MS + 1250).ok == 111 - 10
 
 
 def test_a_load_that_is_silent_has_done_nothing_yet() -> None:
-    pace = Pace()
-    pace.hear(said(0, 10), NOW_MS)
+    pace = Throughput()
+    pace.add_status(said(0, 10), NOW_MS)
     assert pace.slice(NOW_MS + 250).ok == 0
-    pace.hear(said(500, 30), NOW_MS + 500)
+    pace.add_status(said(500, 30), NOW_MS + 500)
     assert pace.slice(NOW_MS + 500).ok == 20
 
 
 def test_a_load_that_began_again_counts_from_there() -> None:
-    pace = Pace()
-    pace.hear(said(0, 1000), NOW_MS)
-    pace.hear(said(100, 5), NOW_MS + 100)
-    pace.hear(said(300, 9), NOW_MS + 300)
+    pace = Throughput()
+    pace.add_status(said(0, 1000), NOW_MS)
+    pace.add_status(said(100, 5), NOW_MS + 100)
+    pace.add_status(said(300, 9), NOW_MS + 300)
     assert pace.slice(NOW_MS + 300).ok == 4

@@ -16,7 +16,7 @@ from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.report import comparison, render_report
 from faultlab_operator.report.heat import heat_map as drawn
-from faultlab_operator.report.time_axis import Frame
+from faultlab_operator.report.time_axis import TimeAxis
 from faultlab_operator.systems.sharding.heat import MAX_COLUMNS, MAX_MARKS, MAX_SHARDS, heat_map
 
 from ..scenario.sample import sample
@@ -124,7 +124,7 @@ HEAT = HeatMap(
 
 
 def test_cells_of_one_colour_are_one_and_lie_where_their_time_is() -> None:
-    frame = Frame(0.0, 4.0, (), (), left=102)
+    frame = TimeAxis(0.0, 4.0, (), (), left=102)
     svg = drawn(HEAT, frame, 100.0)
     cells = re.findall(r'class="(h\d)" d="M([\d.]+) \d+H([\d.]+)', svg)
     assert cells == [
@@ -154,7 +154,7 @@ def test_a_terminal_shows_the_first_group_in_blocks_and_nothing_where_it_is_too_
 def test_a_cured_store_looks_calm_although_it_serves_more_and_a_shard_stays_popular() -> None:
     rows = [HeatRow(f"n{at}", "nodes", (12.0 if at else 100.0, 85.0)) for at in range(4)]
     heat = HeatMap("Load", "", "operations/s", 0, S, (*rows, HeatRow("shard 1", "shards", (90.0, 240.0))))
-    svg = drawn(heat, Frame(0.0, 2.0, (), (), left=102), heat.greatest)
+    svg = drawn(heat, TimeAxis(0.0, 2.0, (), (), left=102), heat.greatest)
     assert re.findall(r'class="(h[2-8])" d="M([\d.]+) \d+H([\d.]+)', svg) == [("h8", "102.0", "602.0")]
     out = StringIO()
     print_heat(Console(file=out, width=80), heat)

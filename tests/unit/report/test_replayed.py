@@ -14,14 +14,14 @@ from faultlab.contract.observatory import Change, Mark, Slice, Tick
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
-from faultlab_operator.judge.expectations import CHECKS, NUMBERS, PROMISES
+from faultlab_operator.judge.expectations import CHECKS, INVARIANTS, NUMBERS
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import RecordedRun, load_run
-from faultlab_operator.judge.story.summary import OUTCOMES, PLAINLY, outcome
+from faultlab_operator.judge.story.summary import OUTCOMES, PLAIN_WORDING, outcome
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import replay
 from faultlab_operator.report import render_report
-from faultlab_operator.report.embedded_replay import Packed, Recording, packed
+from faultlab_operator.report.embedded_replay import EmbeddedReplay, Recording, embed_replay
 
 from ..scenario.sample import MEMBERS, MS, S, sample
 
@@ -29,7 +29,7 @@ MOST_BYTES = 2_000_000
 HOUR_S = 3600
 
 
-def unpacked(found: Packed | None) -> tuple[Change, ...]:
+def unpacked(found: EmbeddedReplay | None) -> tuple[Change, ...]:
     assert found is not None
     return msgspec.json.decode(gzip.decompress(base64.b64decode(found.text)), type=Recording).changes
 
@@ -54,7 +54,7 @@ def test_the_report_plays_what_the_page_plays(tmp_path: Path) -> None:
     changes = replay(tmp_path, verdict).changes
     page = render_report(run, verdict, changes)
     (text,) = re.findall(r'<script type="text/plain">([^<]+)</script>', page)
-    assert unpacked(Packed(text)) == changes
+    assert unpacked(EmbeddedReplay(text)) == changes
     assert "<div data-replay>" not in render_report(run, verdict)
 
 
@@ -67,20 +67,20 @@ def test_a_verdict_that_is_given_again_does_not_lengthen_the_run(tmp_path: Path)
 
 def test_a_long_replay_loses_details_first_and_then_its_end() -> None:
     changes = many(2000)
-    whole = packed(changes, (), MOST_BYTES)
+    whole = embed_replay(changes, (), MOST_BYTES)
     assert whole is not None
     assert whole.until_ms is None
     assert unpacked(whole) == tuple(changes)
-    short = packed(changes, (), len(whole.text) * 3 // 4)
+    short = embed_replay(changes, (), len(whole.text) * 3 // 4)
     assert short is not None
     assert short.until_ms is None
     assert unpacked(short) == tuple(each for each in changes if isinstance(each, Tick))
-    cut = packed(changes, (), len(whole.text) // 4)
+    cut = embed_replay(changes, (), len(whole.text) // 4)
     assert cut is not None
     assert len(cut.text) <= len(whole.text) // 4
     assert cut.until_ms == unpacked(cut)[-1].at_ms
-    assert packed(changes, (), 100) is None
-    assert packed(changes, (), -5) is None
+    assert embed_replay(changes, (), 100) is None
+    assert embed_replay(changes, (), -5) is None
 
 
 def test_an_hour_of_trouble_stays_within_two_megabytes(tmp_path: Path) -> None:
@@ -109,7 +109,7 @@ def test_the_manifest_and_the_command_repeat_the_run(tmp_path: Path) -> None:
 
 
 def test_every_check_that_scenarios_may_expect_is_told_plainly(tmp_path: Path) -> None:
-    assert set(PLAINLY) == {*CHECKS, *NUMBERS, *PROMISES}
+    assert set(PLAIN_WORDING) == {*CHECKS, *NUMBERS, *INVARIANTS}
     _, verdict = judged(tmp_path)
     assert outcome(verdict) == (
         "As expected: every answer was correct, another member took over and the takeover was fast."

@@ -5,7 +5,7 @@ import pytest
 from faultlab.contract.load import PROCESSES_PER_WORKER
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import Event
-from faultlab_operator.judge.invariants import PROMISES
+from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.prevention import was_never_tested
 
 from .sample import MS, SPEC, S, sample
@@ -68,7 +68,7 @@ def test_an_undecided_invariant_is_not_taken_for_one_that_was_never_tested():
     def unknown(message):
         return CheckRecord("staleWritesRefused of etcd", "unknown", 0, 0.0, message)
 
-    idle = PROMISES["staleWritesRefused"].idle
+    idle = INVARIANTS["staleWritesRefused"].idle
     assert was_never_tested(unknown(idle))
     assert was_never_tested(unknown(f"etcd, raft: {idle}"))
     assert not was_never_tested(unknown(f"etcd: the history is not well formed; raft: {idle}"))

@@ -10,7 +10,7 @@ from faultlab.contract.observatory import Mark
 from faultlab.contract.run import PhaseRecord, VerdictDocument
 from faultlab.history.events import Event
 from faultlab_operator.api import Scenario
-from faultlab_operator.judge.expectations import objections
+from faultlab_operator.judge.expectations import expectation_errors
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import replay
 from faultlab_operator.replay.proofs import proofs_of
@@ -259,13 +259,15 @@ def test_a_fault_without_a_selector_is_for_the_only_system_there_is() -> None:
 
 def test_a_backend_that_is_not_there_is_refused_with_those_that_are() -> None:
     kinds, parts = ["LockComparison"], ["redis", "etcd"]
-    (said,) = objections([{"check": "mutualExclusion", "of": "zookeeper"}], kinds, parts)
+    (said,) = expectation_errors([{"check": "mutualExclusion", "of": "zookeeper"}], kinds, parts)
     assert said.endswith("no system of this scenario has a part zookeeper: write one of redis, etcd")
-    (said,) = objections([{"check": "linearizable", "of": "etcd"}], kinds, parts)
+    (said,) = expectation_errors([{"check": "linearizable", "of": "etcd"}], kinds, parts)
     assert said.endswith("leave `of` out")
-    (said,) = objections([{"check": "linearizable"}], kinds, parts, has_load=False)
+    (said,) = expectation_errors([{"check": "linearizable"}], kinds, parts, has_load=False)
     assert said.endswith(
         "this scenario has none: write one of contentsAgree, mutualExclusion, staleWritesRefused"
     )
-    assert objections([{"check": "lossesHeardLate", "atMost": "0"}], kinds, parts, has_load=False) == []
-    assert objections([{"anomaly": "staleWriteAccepted", "of": "redis"}], kinds, parts) == []
+    assert (
+        expectation_errors([{"check": "lossesHeardLate", "atMost": "0"}], kinds, parts, has_load=False) == []
+    )
+    assert expectation_errors([{"anomaly": "staleWriteAccepted", "of": "redis"}], kinds, parts) == []

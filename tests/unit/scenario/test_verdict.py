@@ -8,7 +8,7 @@ import pytest
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.history.events import Event
-from faultlab_operator.judge.expectations import objections
+from faultlab_operator.judge.expectations import expectation_errors
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
@@ -308,9 +308,9 @@ def test_acknowledged_writes_that_are_gone_fail_with_when_and_how_many(tmp_path:
 
 def test_what_no_system_of_a_run_promises_cannot_be_expected_of_it() -> None:
     expect = [{"check": "linearizable"}, {"check": "singleValueChosen"}, {"anomaly": "electionSafety"}]
-    assert [said[:9] for said in objections(expect, ["RaftCluster", "StatefulSet"])] == ["expect[1]"]
-    assert [said[:9] for said in objections(expect, ["PaxosGroup"])] == ["expect[2]"]
-    assert objections(expect, ["RaftCluster", "PaxosGroup"]) == []
+    assert [said[:9] for said in expectation_errors(expect, ["RaftCluster", "StatefulSet"])] == ["expect[1]"]
+    assert [said[:9] for said in expectation_errors(expect, ["PaxosGroup"])] == ["expect[2]"]
+    assert expectation_errors(expect, ["RaftCluster", "PaxosGroup"]) == []
 
 
 def test_a_promise_that_is_expected_is_told_once_and_in_its_place(tmp_path: Path) -> None:

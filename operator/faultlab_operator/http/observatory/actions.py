@@ -47,7 +47,7 @@ WRITE: Final = Deed("write", "Write", "key")
 Manifest = dict[str, Any]
 
 
-class DeedsDoor:
+class Actions:
     """Lists and performs actions. `key`: the agents', from which the token is made; empty until it is
     known."""
 
@@ -113,7 +113,7 @@ class DeedsDoor:
         if order.deed == RUN.name:
             return await self._run(order)
         if order.deed in (READ.name, WRITE.name):
-            return await self._key_deed(order)
+            return await self._key_action(order)
         if order.deed not in self._gestures:
             names = ", ".join((RUN.name, *self._gestures, READ.name, WRITE.name, HEAL.name))
             raise web.HTTPUnprocessableEntity(
@@ -161,7 +161,7 @@ class DeedsDoor:
             )
         return key, obj
 
-    async def _key_deed(self, order: Order) -> Done:
+    async def _key_action(self, order: Order) -> Done:
         """Asks a member as a client would; a store that wants a login says so."""
         system, obj = self._system(order)
         speaks = speaks_of(obj)

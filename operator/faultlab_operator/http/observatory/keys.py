@@ -47,7 +47,7 @@ class Request(NamedTuple):
         return ("GET", self.key) if self.value is None else ("SET", self.key, self.value)
 
 
-class Way(NamedTuple):
+class KeyClient(NamedTuple):
     """Sends requests in one protocol."""
 
     ask: Callable[[aiohttp.ClientSession, Where, Request], Awaitable[Answer]]
@@ -62,7 +62,7 @@ async def answer_of(http: aiohttp.ClientSession, speaks: str, at: Where, request
     sent = "nothing was written" if request.value is None else "it may have been written all the same"
     try:
         async with asyncio.timeout(PATIENCE_S):
-            found = await WAYS[speaks].ask(http, at, request)
+            found = await KEY_CLIENTS[speaks].ask(http, at, request)
     except TimeoutError:
         found = Answer(error=f"no answer within {PATIENCE_S:.0f} s: {sent}")
     except ConnectionRefusedError:
@@ -75,7 +75,7 @@ async def answer_of(http: aiohttp.ClientSession, speaks: str, at: Where, request
 
 def typed(speaks: str, at: Where, request: Request) -> str:
     """The command for a terminal."""
-    return shlex.join(WAYS[speaks].command(at, request))
+    return shlex.join(KEY_CLIENTS[speaks].command(at, request))
 
 
 async def _resp(at: Where, *commands: tuple[str, ...]) -> list[Any]:
@@ -175,10 +175,10 @@ def _etcdctl(at: Where, request: Request) -> tuple[str, ...]:
     return _within(at, "etcdctl", "--endpoints", f"127.0.0.1:{at.port}", *words)
 
 
-WAYS: Final[Mapping[str, Way]] = {
-    "faultlab": Way(_ask_own, _connect),
-    "sharded": Way(_ask_own, _connect),
-    "redis": Way(_ask_redis, _redis_cli),
-    "etcd": Way(_ask_etcd, _etcdctl),
+KEY_CLIENTS: Final[Mapping[str, KeyClient]] = {
+    "faultlab": KeyClient(_ask_own, _connect),
+    "sharded": KeyClient(_ask_own, _connect),
+    "redis": KeyClient(_ask_redis, _redis_cli),
+    "etcd": KeyClient(_ask_etcd, _etcdctl),
 }
 """The clients, keyed by `System.speaks`. Others keep no keys."""

@@ -56,7 +56,7 @@ State: TypeAlias = System | Load | Fault | Run | Spread | Holds
 Made = TypeVar("Made")
 
 
-class Looker:
+class LabSnapshots:
     """Builds snapshots of the lab, caching the documents of unchanged objects."""
 
     def __init__(self, services: Services) -> None:
@@ -65,7 +65,7 @@ class Looker:
         self._used: set[Hashable] = set()
         self._broken: set[Key] = set()
 
-    def look(self) -> list[State]:
+    def take(self) -> list[State]:
         """Returns the state of every object. `atMs` is 0, so that snapshots can be compared."""
         self._used.clear()
         found = [*self._systems(), *self._loads(), *self._faults(), *self._runs()]
@@ -131,16 +131,16 @@ class Looker:
                 yield key, self._remembered(("writers", key), version, system.histories, obj)
 
     def _loads(self) -> Iterator[Load]:
-        said = self.load_statuses()
+        statuses = self.load_statuses()
         for obj in self._services.cache.list("LoadTest"):
             key = key_of(obj)
             about = obj["spec"]["system"]
             system = id_of(Key(about["kind"], key.namespace, about["name"]))
             pod = load_pod_name(key.name)
             page = page_url(self._services.settings.locust_url, key.namespace, pod)
-            yield _load(id_of(key), system, (pod,), said.get(id_of(key)), page)
+            yield _load(id_of(key), system, (pod,), statuses.get(id_of(key)), page)
         for key, pods in self._writers():
-            status = said.get(_clients(key))
+            status = statuses.get(_clients(key))
             if status is not None:
                 yield _load(_clients(key), id_of(key), pods, status, None)
 

@@ -29,7 +29,7 @@ class Replays:
     def __init__(self, store: RunStore) -> None:
         self._store = store
         self._turn = asyncio.Semaphore(AT_ONCE)
-        self._told: OrderedDict[tuple[Path, int], bytes] = OrderedDict()
+        self._cache: OrderedDict[tuple[Path, int], bytes] = OrderedDict()
         """The replays, keyed by directory and its size."""
 
     def routes(self) -> list[web.RouteDef]:
@@ -41,7 +41,7 @@ class Replays:
 
     async def replay(self, request: web.Request) -> web.Response:
         run = await self._find(request.match_info["uid"])
-        return web.Response(body=await self._tell(run), content_type="application/json")
+        return web.Response(body=await self._build_replay(run), content_type="application/json")
 
     async def proofs(self, request: web.Request) -> web.Response:
         run = await self._find(request.match_info["uid"])
@@ -67,16 +67,16 @@ class Replays:
             raise web.HTTPConflict(text="the run goes on: /v1/lab/stream has it live, and its past as well\n")
         return run
 
-    async def _tell(self, run: StoredRun) -> bytes:
+    async def _build_replay(self, run: StoredRun) -> bytes:
         """Returns the cached replay or builds it; raises HTTPException on failure."""
         what = run.path, run.size
         async with self._turn:
-            known = self._told.get(what)
+            known = self._cache.get(what)
             if known is None:
-                known = self._told[what] = await _tell(run.path)
-            self._told.move_to_end(what)
-            while sum(map(len, self._told.values())) > KEPT_BYTES and len(self._told) > 1:
-                self._told.popitem(last=False)
+                known = self._cache[what] = await _build_replay(run.path)
+            self._cache.move_to_end(what)
+            while sum(map(len, self._cache.values())) > KEPT_BYTES and len(self._cache) > 1:
+                self._cache.popitem(last=False)
             return known
 
 
@@ -89,7 +89,7 @@ def _differences(before: Path, after: Path) -> Differences:
     return Differences(tuple(Difference(each.name, each.before, each.after) for each in found))
 
 
-async def _tell(directory: Path) -> bytes:
+async def _build_replay(directory: Path) -> bytes:
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
@@ -101,7 +101,7 @@ async def _tell(directory: Path) -> bytes:
     )
     try:
         async with asyncio.timeout(PATIENCE_S):
-            found, said = await process.communicate()
+            found, stderr = await process.communicate()
     except TimeoutError as error:
         raise web.HTTPServiceUnavailable(
             text=f"the replay was not ready within {PATIENCE_S:.0f} s; the run's files are at artifacts/\n"
@@ -111,6 +111,6 @@ async def _tell(directory: Path) -> bytes:
             process.kill()
             await process.wait()
     if process.returncode != 0:
-        last = said.decode(errors="replace").strip().splitlines()[-1:]
+        last = stderr.decode(errors="replace").strip().splitlines()[-1:]
         raise web.HTTPUnprocessableEntity(text=f"the run cannot be replayed: {' '.join(last)[:500]}\n")
     return found

@@ -6,11 +6,11 @@ from collections.abc import AsyncIterator, Callable
 
 from aiohttp import web
 
-from faultlab_operator.http.observatory.actions import DeedsDoor
+from faultlab_operator.http.observatory.actions import Actions
 from faultlab_operator.http.observatory.journal import Journal
 from faultlab_operator.http.observatory.replays import Replays
 from faultlab_operator.http.observatory.stream import Stream
-from faultlab_operator.http.observatory.watcher import Watching
+from faultlab_operator.http.observatory.watcher import Watcher
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.services import Services
 
@@ -22,17 +22,17 @@ class Observatory:
         settings = services.settings
         page = f"{settings.pages_url}/" if settings.pages_url else ""
         self.journal = self._journal = Journal(secrets.token_hex(4), settings.world, page)
-        self._watching = Watching(services, self._journal)
-        self.alarms = self._watching.alarms
-        self._stream = Stream(self._journal, self._watching)
+        self._watcher = Watcher(services, self._journal)
+        self.alarms = self._watcher.alarms
+        self._stream = Stream(self._journal, self._watcher)
         self._replays = Replays(store)
-        self._deeds = DeedsDoor(services, key)
+        self._actions = Actions(services, key)
 
     def routes(self) -> list[web.RouteDef]:
-        return [*self._stream.routes(), *self._replays.routes(), *self._deeds.routes()]
+        return [*self._stream.routes(), *self._replays.routes(), *self._actions.routes()]
 
     async def watch(self, _app: web.Application) -> AsyncIterator[None]:
-        task = asyncio.create_task(self._watching.run(), name="observatory")
+        task = asyncio.create_task(self._watcher.run(), name="observatory")
         yield
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)

@@ -12,7 +12,7 @@ from typing import Final
 from aiohttp import web
 
 from faultlab_operator.http.observatory.journal import KEPT_MS, Journal
-from faultlab_operator.http.observatory.watcher import Watching
+from faultlab_operator.http.observatory.watcher import Watcher
 
 MOST_VIEWERS: Final = 200
 SILENCE_S: Final = 10.0
@@ -27,9 +27,9 @@ RETRY: Final = b"retry: 1000\n\n"
 class Stream:
     """Serves the lab's state and its event stream."""
 
-    def __init__(self, journal: Journal, watching: Watching) -> None:
+    def __init__(self, journal: Journal, watcher: Watcher) -> None:
         self._journal = journal
-        self._watching = watching
+        self._watcher = watcher
         self._viewers = 0
 
     def routes(self) -> list[web.RouteDef]:
@@ -55,7 +55,7 @@ class Stream:
         )
         self._viewers += 1
         try:
-            with self._watching.watched():
+            with self._watcher.watched():
                 await response.prepare(request)
                 await self._serve(request, response, int(back) * 1000)
         except (ConnectionError, TimeoutError):

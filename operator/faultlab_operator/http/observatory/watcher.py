@@ -16,9 +16,9 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.http.observatory.journal import KEPT_MS, Journal
-from faultlab_operator.http.observatory.lab_snapshot import Looker, State
+from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots, State
 from faultlab_operator.replay.clashes import clash_of
-from faultlab_operator.replay.throughput import Pace, tick_before
+from faultlab_operator.replay.throughput import Throughput, tick_before
 from faultlab_operator.replay.view_model import id_of, unix_ms
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -34,18 +34,18 @@ _NO_LOG: Final = LogEnds()
 _WATCHED: Final = frozenset((*SYSTEMS, *FAULTS, "LoadTest", "Scenario"))
 
 
-class Watching:
+class Watcher:
     """Feeds the journal until `run` is cancelled. There is one per process."""
 
     def __init__(self, services: Services, journal: Journal) -> None:
         self._services = services
         self._journal = journal
-        self._looker = Looker(services)
+        self._snapshots = LabSnapshots(services)
         self._shown: dict[tuple[type, str], State] = {}
-        self._paces: dict[str, Pace] = {}
+        self._throughputs: dict[str, Throughput] = {}
         self._logs: dict[tuple[str, str], LogEnds] = {}
         self._ticked_ms = tick_before(self._now_ms())
-        self._looked_at_logs_ms = 0
+        self._logs_checked_ms = 0
         self._listening: dict[Key, Callable[[], None]] = {}
         self.alarms: Counter[str] = Counter()
         """The number of invariant violations that members reported, by system id."""
@@ -61,7 +61,7 @@ class Watching:
         try:
             while True:
                 self._news.clear()
-                self._try_to_look()
+                self._try_refresh()
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout((TICK_MS - self._now_ms() % TICK_MS) / 1000):
                         await self._news.wait()
@@ -81,25 +81,25 @@ class Watching:
         finally:
             self._viewers -= 1
 
-    def look(self) -> None:
+    def refresh(self) -> None:
         """Takes a snapshot and journals what changed."""
         now_ms = self._now_ms()
-        found = {(type(each), each.id): each for each in self._looker.look()}
+        found = {(type(each), each.id): each for each in self._snapshots.take()}
         for what, state in found.items():
             if self._shown.get(what) != state:
                 self._journal.add(msgspec.structs.replace(state, at_ms=now_ms), now_ms)
         for gone in sorted({id_ for _, id_ in self._shown} - {id_ for _, id_ in found}):
             self._journal.add(Gone(now_ms, gone), now_ms)
         self._shown = found
-        systems = frozenset(self._looker.systems())
+        systems = frozenset(self._snapshots.systems())
         self._listen(systems)
         self._tick(now_ms)
         self._hurry_on(systems if self._viewers else frozenset())
 
-    def _try_to_look(self) -> None:
+    def _try_refresh(self) -> None:
         """Refreshes and logs any error, so that one failure does not stop the watcher."""
         try:
-            self.look()
+            self.refresh()
             self._failed = False
         except Exception:
             if not self._failed:
@@ -112,13 +112,13 @@ class Watching:
 
     def _listen(self, systems: frozenset[Key]) -> None:
         for key in systems - self._listening.keys():
-            hear = functools.partial(self._hear, id_of(key))
-            self._listening[key] = self._services.members.subscribe(key, hear)
+            handler = functools.partial(self._on_member_event, id_of(key))
+            self._listening[key] = self._services.members.subscribe(key, handler)
         for key in self._listening.keys() - systems:
             self._listening.pop(key)()
             self.alarms.pop(id_of(key), None)
 
-    def _hear(self, system: str, event: MemberEvent) -> None:
+    def _on_member_event(self, system: str, event: MemberEvent) -> None:
         now_ms, at_ms = self._now_ms(), unix_ms(event.wall_time) or 0
         if event.weight == "checkpoint" or at_ms < now_ms - KEPT_MS:
             return
@@ -138,24 +138,26 @@ class Watching:
 
     def _tick(self, now_ms: int) -> None:
         """Ticks that are over, in order, once all loads have said what they did in them."""
-        statuses = self._looker.load_statuses()
-        for load in self._paces.keys() - statuses.keys():
-            del self._paces[load]
+        statuses = self._snapshots.load_statuses()
+        for load in self._throughputs.keys() - statuses.keys():
+            del self._throughputs[load]
         for load, status in statuses.items():
-            self._paces.setdefault(load, Pace()).hear(status, now_ms)
-        running = {load: self._paces[load] for load, each in statuses.items() if each.phase in _AT_WORK}
+            self._throughputs.setdefault(load, Throughput()).add_status(status, now_ms)
+        running = {load: self._throughputs[load] for load, each in statuses.items() if each.phase in _AT_WORK}
         over_ms = tick_before(now_ms)
         self._ticked_ms = max(self._ticked_ms, over_ms - 2 * PATIENCE_MS)
         while self._ticked_ms < over_ms:
             end_ms = self._ticked_ms + TICK_MS
-            if end_ms > now_ms - PATIENCE_MS and not all(pace.knows(end_ms) for pace in running.values()):
+            if end_ms > now_ms - PATIENCE_MS and not all(
+                throughput.knows(end_ms) for throughput in running.values()
+            ):
                 break
             self._ticked_ms = end_ms
-            loads = {load: pace.slice(end_ms) for load, pace in running.items()}
+            loads = {load: throughput.slice(end_ms) for load, throughput in running.items()}
             if loads:
                 self._journal.add(Tick(end_ms, loads=loads), now_ms)
-        if over_ms > self._looked_at_logs_ms:
-            self._looked_at_logs_ms = over_ms
+        if over_ms > self._logs_checked_ms:
+            self._logs_checked_ms = over_ms
             logs = self._moved()
             if logs:
                 self._journal.add(Tick(over_ms, logs=logs), now_ms)
@@ -164,7 +166,7 @@ class Watching:
         """Returns, by system, the members whose logs changed since the last tick."""
         moved: dict[str, dict[str, LogEnds]] = {}
         now: dict[tuple[str, str], LogEnds] = {}
-        for key in self._looker.systems():
+        for key in self._snapshots.systems():
             for name, view in self._services.members.statuses(key).items():
                 ends = log_ends(view.status)
                 if ends != _NO_LOG:
@@ -176,7 +178,7 @@ class Watching:
 
     def _hurry_on(self, systems: frozenset[Key]) -> None:
         """Polls exactly these systems and their loads more often."""
-        loads = [Key(*id_.split("/")) for id_ in self._paces] if systems else []
+        loads = [Key(*id_.split("/")) for id_ in self._throughputs] if systems else []
         wanted = systems | {key for key in loads if key.kind == "LoadTest"}
         if wanted == self._hurried:
             return

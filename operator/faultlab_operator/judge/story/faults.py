@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.common.formatting import duration, seconds, times, was
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.reachability import hearing_under
+from faultlab_operator.judge.reachability import reachability_during
 from faultlab_operator.judge.story.topology import describe_links, describe_partition
 from faultlab_operator.judge.validity import history_ns
 from faultlab_operator.runs.record import RunRecord
@@ -16,11 +16,11 @@ def describe_fault(fault: FaultRecord, record: RunRecord, window: Window) -> lis
     """One sentence, or one for each moment at which a pause or a kill hit some of its targets."""
     if fault.action and fault.onsets:
         return list(_process_fault(fault, record, window.end_ns))
-    hearing, lasted = hearing_under(fault, record), _lasted(fault, window)
+    reachability, lasted = reachability_during(fault, record), _lasted(fault, window)
     if fault.when and fault.began_at is None:
         what = "a fault began to wait for its target's next write, but was never seen to trigger"
-    elif not hearing.whole:
-        what = describe_partition(hearing, lasted)
+    elif not reachability.whole:
+        what = describe_partition(reachability, lasted)
     elif fault.cut_edges:
         what = f"the network dropped {describe_links(fault.cut_edges)} {lasted}"
     elif fault.does:

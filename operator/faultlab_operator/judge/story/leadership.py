@@ -8,7 +8,7 @@ from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab_operator.common.formatting import counted, duration, names, seconds
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.leadership import Reign, leading
+from faultlab_operator.judge.leadership import LeadershipPeriod, leading
 from faultlab_operator.systems.contract import Sentence
 
 
@@ -17,31 +17,33 @@ class Leadership:
     """One system, from the start of a fault to the start of the next."""
 
     fault: FaultRecord
-    hearing: Reachability
+    reachability: Reachability
     window: Window
     """Until the fault ends or the next one begins."""
     until_ns: int
     """When the next fault begins or the run ends."""
     ending: str
     """The event that closes the window, as in `the fault ended`."""
-    reigns: Sequence[Reign]
+    periods: Sequence[LeadershipPeriod]
     events: Sequence[RunEvent]
     title: str
     """The system's word for its leader."""
     lacks_pre_vote: bool
 
     @cached_property
-    def old(self) -> Reign | None:
-        return leading(self.reigns, self.window.start_ns)
+    def old(self) -> LeadershipPeriod | None:
+        return leading(self.periods, self.window.start_ns)
 
     @cached_property
-    def elected(self) -> list[Reign]:
-        return [reign for reign in self.reigns if self.window.start_ns < reign.start_ns <= self.window.end_ns]
+    def elected(self) -> list[LeadershipPeriod]:
+        return [
+            period for period in self.periods if self.window.start_ns < period.start_ns <= self.window.end_ns
+        ]
 
     @cached_property
-    def elected_later(self) -> Reign | None:
+    def elected_later(self) -> LeadershipPeriod | None:
         return next(
-            (each for each in self.reigns if self.window.end_ns < each.start_ns < self.until_ns), None
+            (each for each in self.periods if self.window.end_ns < each.start_ns < self.until_ns), None
         )
 
     def takeover(self) -> str:
@@ -62,7 +64,7 @@ class Leadership:
         yield from (Sentence(start_ns, text) for text in self._situation())
         if self.elected:
             new = self.elected[0]
-            majority = self._needs_majority and self.hearing.can_lead(new.leader)
+            majority = self._needs_majority and self.reachability.can_lead(new.leader)
             yield Sentence(
                 new.start_ns, f"{self.takeover()}.{f' {self._reach(new.leader)}.' if majority else ''}"
             )
@@ -71,7 +73,7 @@ class Leadership:
                 yield Sentence(self.elected[1].start_ns, f"{more} followed before {self.ending}.")
         elif old is not None and old.holds(end_ns) and not self._is_disabled(old):
             yield Sentence(start_ns, f"{old.leader} remained {self.title}.")
-        elif self.reigns:
+        elif self.periods:
             yield Sentence(end_ns, f"No new {self.title} was elected before {self.ending}.")
         if old is not None:
             yield from self._old_leader(old)
@@ -79,7 +81,7 @@ class Leadership:
     def afterwards(self) -> Iterator[Sentence]:
         """For a fault that ended before the next one began."""
         healed_ns, new = self.window.end_ns, self.elected_later
-        leader = leading(self.reigns, healed_ns - 1)
+        leader = leading(self.periods, healed_ns - 1)
         if new is not None:
             if leader is not None:
                 yield from self._disrupted(leader)
@@ -105,37 +107,37 @@ class Leadership:
     @property
     def _needs_majority(self) -> bool:
         """Whether the fault is a partition, and a majority of these members decides."""
-        has_terms = not self.reigns or any(reign.term is not None for reign in self.reigns)
-        return not self.hearing.whole and self.hearing.by_majority and has_terms
+        has_terms = not self.periods or any(period.term is not None for period in self.periods)
+        return not self.reachability.whole and self.reachability.by_majority and has_terms
 
-    def _is_disabled(self, reign: Reign) -> bool:
+    def _is_disabled(self, period: LeadershipPeriod) -> bool:
         if self.fault.action:
-            return reign.leader in self.fault.onsets
-        return self._needs_majority and not self.hearing.can_lead(reign.leader)
+            return period.leader in self.fault.onsets
+        return self._needs_majority and not self.reachability.can_lead(period.leader)
 
     def _since_start(self, time_ns: int) -> str:
         return f"{duration(time_ns - self.window.start_ns)} after the fault began"
 
     def _reach(self, member: str) -> str:
-        votes, total = self.hearing.votes(member), len(self.hearing.voters)
+        votes, total = self.reachability.votes(member), len(self.reachability.voters)
         return f"{member} could reach {votes} of the {total} members, counting itself"
 
     def _situation(self) -> Iterator[str]:
-        hearing, old, groups = self.hearing, self.old, self.hearing.groups()
-        total, needed = len(hearing.voters), f"every decision needs a majority of {hearing.quorum}"
+        reachability, old, groups = self.reachability, self.old, self.reachability.groups()
+        total, needed = len(reachability.voters), f"every decision needs a majority of {reachability.quorum}"
         if not self._needs_majority:
             if old is not None and not self.elected and self._is_disabled(old):
                 yield f"{old.leader} was the {self.title}."
-        elif not self.reigns:
+        elif not self.periods:
             if groups is not None:
-                sides = [f"{hearing.votes(side[0])} on the side of {side[0]}" for side in groups]
+                sides = [f"{reachability.votes(side[0])} on the side of {side[0]}" for side in groups]
                 yield f"Of the {total} votes, there were {names(sides)}; {needed}."
-        elif not any(hearing.can_lead(member) for member in hearing.members):
+        elif not any(reachability.can_lead(member) for member in reachability.members):
             yield f"No member could reach enough of the others: {needed}."
         elif old is not None:
             yield f"The {self.title} {self._reach(old.leader)}; {needed}."
 
-    def _old_leader(self, old: Reign) -> Iterator[Sentence]:
+    def _old_leader(self, old: LeadershipPeriod) -> Iterator[Sentence]:
         if self.fault.action == "kill" and old.leader in self.fault.onsets:
             return  # A dead process reports no end of its leadership, and believes nothing.
         new = self.elected[0] if self.elected else None
@@ -147,19 +149,19 @@ class Leadership:
                 text = f"{old.leader} had no majority, but had not stepped down when {self.ending}."
                 yield Sentence(self.window.end_ns, text)
         elif new is not None and new.leader != old.leader and old.holds(new.start_ns):
-            if old.term is None and not self.hearing.whole:
+            if old.term is None and not self.reachability.whole:
                 text = f"There were now two leaders: {old.leader} did not step down until {until}."
                 yield Sentence(new.start_ns, text)
             else:
                 yield Sentence(old.end_ns or self.until_ns, f"{old.leader} did not step down until {until}.")
 
-    def _disrupted(self, leader: Reign) -> Iterator[Sentence]:
+    def _disrupted(self, leader: LeadershipPeriod) -> Iterator[Sentence]:
         """A healthy leader steps down when a member comes back from a partition with a higher term."""
         term = leader.ended_by_term
         if term is None or leader.end_ns is None or not self._needs_majority or self._is_disabled(leader):
             return
         who = next((e.subject for e in self.events if e.type == "ElectionStarted" and e.term == term), None)
-        if who in self.hearing.reached_by(leader.leader):
+        if who in self.reachability.reached_by(leader.leader):
             return
         advice = " preVote: true prevents that." if self.lacks_pre_vote else ""
         yield Sentence(

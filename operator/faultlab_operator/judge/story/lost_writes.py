@@ -5,12 +5,12 @@ from collections.abc import Iterator, Sequence
 
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import counted, duration, names, seconds
-from faultlab_operator.judge.leadership import Reign
+from faultlab_operator.judge.leadership import LeadershipPeriod
 from faultlab_operator.judge.lost_writes import StaleRead
 
 
-def how_they_were_lost(gone: Sequence[Operation], reigns: Sequence[Reign]) -> Iterator[str]:
-    """Explains who acknowledged the lost writes, if there are any. `reigns` are those of the system under
+def explain_lost_writes(gone: Sequence[Operation], periods: Sequence[LeadershipPeriod]) -> Iterator[str]:
+    """Explains who acknowledged the lost writes, if there are any. `periods` are those of the system under
     load."""
     answered = Counter(write.last_member for write in gone if write.last_member is not None)
     if not answered:
@@ -21,10 +21,10 @@ def how_they_were_lost(gone: Sequence[Operation], reigns: Sequence[Reign]) -> It
     rival = next(
         (
             other
-            for reign in reigns
-            if reign.leader == member and any(reign.holds(write.start) for write in own)
-            for other in reigns
-            if _rivals(reign, other)
+            for period in periods
+            if period.leader == member and any(period.holds(write.start) for write in own)
+            for other in periods
+            if _rivals(period, other)
         ),
         None,
     )
@@ -38,7 +38,7 @@ def how_they_were_lost(gone: Sequence[Operation], reigns: Sequence[Reign]) -> It
     yield f"In the end the data of {rival.leader} won, and writes that only {member} had were dropped."
 
 
-def who_read_late(stale: Sequence[StaleRead]) -> Iterator[str]:
+def describe_stale_reads(stale: Sequence[StaleRead]) -> Iterator[str]:
     """Describes the stale reads, if there are any."""
     if not stale:
         return
@@ -53,6 +53,6 @@ def latest(stale: Sequence[StaleRead]) -> int:
     return max(found.read.start - (found.newer.end or found.read.start) for found in stale)
 
 
-def _rivals(reign: Reign, other: Reign) -> bool:
+def _rivals(period: LeadershipPeriod, other: LeadershipPeriod) -> bool:
     """Whether the other began while this one lasted."""
-    return other.leader != reign.leader and reign.start_ns < other.start_ns and reign.holds(other.start_ns)
+    return other.leader != period.leader and period.start_ns < other.start_ns and period.holds(other.start_ns)

@@ -10,15 +10,15 @@ from typing import NamedTuple
 from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import duration, names, was
-from faultlab_operator.judge.availability import Window, longest_silence
-from faultlab_operator.judge.leadership import leading, reigns
+from faultlab_operator.judge.availability import Window, longest_write_gap
+from faultlab_operator.judge.leadership import leadership_periods, leading
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import stale_reads
-from faultlab_operator.judge.reachability import hearing_under, leader_title, system_hit_by
+from faultlab_operator.judge.reachability import leader_title, reachability_during, system_hit_by
 from faultlab_operator.judge.story.availability import PAUSE_NS, describe_outage, describe_sides
 from faultlab_operator.judge.story.faults import describe_fault, describe_restarts
 from faultlab_operator.judge.story.leadership import Leadership
-from faultlab_operator.judge.story.lost_writes import how_they_were_lost, who_read_late
+from faultlab_operator.judge.story.lost_writes import describe_stale_reads, explain_lost_writes
 from faultlab_operator.judge.validity import history_ns
 from faultlab_operator.systems.contract import Account, Sentence
 
@@ -43,7 +43,9 @@ class _Chapter(NamedTuple):
     """Whether the leader changed, the outage in ns, and whether operations failed."""
 
 
-def tell(run: RecordedRun, lasting: Sequence[Operation], losses: str, accounts: Sequence[Account]) -> Story:
+def narrate(
+    run: RecordedRun, lasting: Sequence[Operation], losses: str, accounts: Sequence[Account]
+) -> Story:
     """The story of a run; empty if no client ran, because its clock starts with the clients.
 
     `lasting` are the operations without lost writes, and `losses` says how many writes were lost.
@@ -61,11 +63,11 @@ def tell(run: RecordedRun, lasting: Sequence[Operation], losses: str, accounts: 
     ]
     if len(timeline) > MAX_SENTENCES:
         timeline[MAX_SENTENCES:] = ["The run's events show what happened after that."]
-    stale = list(who_read_late(stale_reads(lasting)[1]))
+    stale = list(describe_stale_reads(stale_reads(lasting)[1]))
     lost = []
     if losses:
-        leaders = reigns(run.events, record.members.get(record.under_load, ()))
-        lost = [f"{losses}.", *how_they_were_lost(run.kept.gone, leaders)]
+        leaders = leadership_periods(run.events, record.members.get(record.under_load, ()))
+        lost = [f"{losses}.", *explain_lost_writes(run.kept.gone, leaders)]
     ending = [*(text for account in accounts for text in account.story), *_final_leaders(run, end_ns)]
     existing = (
         [f"{was(record.existing)} there before this run, and stayed afterwards."] if record.existing else []
@@ -104,16 +106,16 @@ def _leadership(
     run: RecordedRun, fault: FaultRecord, active: Sequence[FaultRecord], window: Window, next_ns: int
 ) -> Leadership:
     system = system_hit_by(fault, run.record)
-    hearing = hearing_under(fault, run.record, active if fault.cut_edges else ())
+    reachability = reachability_during(fault, run.record, active if fault.cut_edges else ())
     ending = "the fault ended" if fault.healed_at else "the run ended"
     return Leadership(
         fault=fault,
-        hearing=hearing,
+        reachability=reachability,
         window=Window(window.start_ns, min(window.end_ns, next_ns)),
         until_ns=next_ns,
         ending="the next fault began" if next_ns < window.end_ns else ending,
-        reigns=reigns(run.events, hearing.members),
-        events=[event for event in run.events if event.subject in hearing.members],
+        periods=leadership_periods(run.events, reachability.members),
+        events=[event for event in run.events if event.subject in reachability.members],
         title=leader_title(run.record, system),
         lacks_pre_vote=run.record.settings_of(system).get("preVote") is False,
     )
@@ -122,9 +124,9 @@ def _leadership(
 def _chapter(run: RecordedRun, lasting: Sequence[Operation], whole: Window, leaders: Leadership) -> _Chapter:
     record, fault, window = run.record, leaders.fault, leaders.window
     healed = fault.healed_at is not None and window == whole
-    said = [*describe_fault(fault, record, whole), *leaders.during()]
+    sentences = [*describe_fault(fault, record, whole), *leaders.during()]
     lasting = lasting if record.has_load else ()
-    gap = longest_silence(lasting, window)
+    gap = longest_write_gap(lasting, window)
     outage_ns = gap.length_ns if gap is not None and gap.length_ns >= PAUSE_NS else 0
     members = (*record.members.get(record.under_load, ()), *record.passing.get(record.under_load, ()))
     sides = describe_sides(fault, members, run.operations, window, partial=window != whole)
@@ -132,42 +134,42 @@ def _chapter(run: RecordedRun, lasting: Sequence[Operation], whole: Window, lead
     if gap is not None and outage_ns:
         writes = f"{describe_outage(gap, writes_lost=bool(run.gone))}."
         # Dated by its end: it begins with the last successful write, which precedes its cause.
-        said.append(Sentence(gap.end_ns, writes))
+        sentences.append(Sentence(gap.end_ns, writes))
     elif gap is not None and any(
         op.is_write and op.outcome == "ok" and window.holds(op.start) for op in lasting
     ):
         kept = " that were not lost" if run.gone else ""
         which = "Some writes" if sides else "Writes"
         writes = f"{which} kept succeeding: the longest gap between two{kept} was {duration(gap.length_ns)}."
-        said.append(Sentence(window.end_ns, writes))
+        sentences.append(Sentence(window.end_ns, writes))
     if sides:
-        said.append(Sentence(window.end_ns, sides))
-    said += [Sentence(whole.end_ns, text) for text in describe_restarts(fault)]
+        sentences.append(Sentence(window.end_ns, sides))
+    sentences += [Sentence(whole.end_ns, text) for text in describe_restarts(fault)]
     if healed:
-        said += leaders.afterwards()
+        sentences += leaders.afterwards()
         later = (
-            longest_silence(lasting, Window(window.end_ns, leaders.until_ns))
+            longest_write_gap(lasting, Window(window.end_ns, leaders.until_ns))
             if leaders.elected_later
             else None
         )
         if later is not None and later.length_ns >= PAUSE_NS:
             text = f"{describe_outage(later, writes_lost=bool(run.gone))}."
-            said.append(Sentence(later.end_ns, text))
+            sentences.append(Sentence(later.end_ns, text))
     result = writes if outage_ns else sides or writes
     if takeover := leaders.takeover():
         result = f"{takeover}; {result[0].lower()}{result[1:]}" if result else f"{takeover}."
-    return _Chapter(said, result, (bool(takeover), outage_ns, bool(sides)))
+    return _Chapter(sentences, result, (bool(takeover), outage_ns, bool(sides)))
 
 
 def _final_leaders(run: RecordedRun, end_ns: int) -> Iterator[str]:
     for system, members in run.record.members.items():
-        all_reigns, title = reigns(run.events, members), leader_title(run.record, system)
-        leader = leading(all_reigns, end_ns)
+        all_periods, title = leadership_periods(run.events, members), leader_title(run.record, system)
+        leader = leading(all_periods, end_ns)
         if leader is None:
             continue
         if leader.leader in run.rivals:
             yield f"{names(run.rivals)} each claimed to be the {title} at the end."
-        elif run.record.faults or any(reign.start_ns > 0 for reign in all_reigns):
+        elif run.record.faults or any(period.start_ns > 0 for period in all_periods):
             yield f"{leader.leader} was the {title} at the end."
         else:
             yield f"{leader.leader} was the {title} throughout."

@@ -11,7 +11,7 @@ OUTCOMES: Final = {
     "Fail": "An expectation was not met.",
     "Inconclusive": "This run proves nothing either way.",
 }
-PLAINLY: Final = {
+PLAIN_WORDING: Final = {
     "linearizable": ("every answer was correct", "clients got answers that cannot be correct"),
     "promisedReads": ("reads were as fresh as promised", "reads were older than promised"),
     "acknowledgedWritesKept": ("nothing was lost", "acknowledged writes were lost"),
@@ -48,13 +48,13 @@ def outcome(verdict: VerdictDocument) -> str:
     if wanted is not None:
         result, which, begin = wanted
         named = [check.name.partition(" of ")[0] for check in verdict.checks if check.result == result]
-        said = [*dict.fromkeys(filter(None, (PLAINLY.get(name, ("", ""))[which] for name in named)))]
-        if said:
-            return f"{begin}: {names(said)}."
+        clauses = [*dict.fromkeys(filter(None, (PLAIN_WORDING.get(name, ("", ""))[which] for name in named)))]
+        if clauses:
+            return f"{begin}: {names(clauses)}."
     return OUTCOMES[verdict.verdict]
 
 
-def gist(verdict: VerdictDocument) -> list[str]:
+def summarize(verdict: VerdictDocument) -> list[str]:
     """Two sentences at most: what was done to the system, and what came of it."""
     # Verdicts of earlier releases have no headline.
     return list(verdict.headline or verdict.story[len(verdict.notes) :][:2])

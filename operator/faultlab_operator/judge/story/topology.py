@@ -20,30 +20,30 @@ def describe_links(edges: Sequence[CutEdge]) -> str:
     return f"traffic {', '.join(clauses)}"
 
 
-def describe_partition(hearing: Reachability, lasted: str) -> str:
+def describe_partition(reachability: Reachability, lasted: str) -> str:
     """A clause in the past tense. `lasted` is its duration, as in `for 5.0 s`."""
-    groups = hearing.groups()
+    groups = reachability.groups()
     if groups is not None and len(groups) == 2:
         small, large = sorted(groups, key=len)
         return f"{was(small)} cut off from {names(large)} {lasted}"
     if groups is not None:
         each = "; ".join(names(group) if len(group) > 1 else f"{group[0]} alone" for group in groups)
         return f"the network was split into {len(groups)} groups {lasted}: {each}"
-    both, one_way = _bundles(hearing.edges)
+    both, one_way = _bundles(reachability.edges)
     if len(both) == 1 and not one_way:
         left, right = both[0]
-        bridge = [member for member in hearing.members if member not in (*left, *right)]
+        bridge = [member for member in reachability.members if member not in (*left, *right)]
         who = names(bridge) if len(bridge) <= 2 else "all other members"
         return f"{names(left)} could not talk to {names(right)} {lasted}, but {who} could talk to both sides"
     rest = "other links were" if both else "the opposite direction was"
-    return f"the network dropped {describe_links(hearing.edges)} {lasted}; {rest} not affected"
+    return f"the network dropped {describe_links(reachability.edges)} {lasted}; {rest} not affected"
 
 
-def label(hearing: Reachability) -> str:
+def label(reachability: Reachability) -> str:
     """A few words for a chart."""
-    groups = hearing.groups()
+    groups = reachability.groups()
     if groups is None:
-        return "partial partition" if _bundles(hearing.edges)[0] else "one-way partition"
+        return "partial partition" if _bundles(reachability.edges)[0] else "one-way partition"
     smallest = min(groups, key=len)
     return f"{len(groups)} groups" if len(groups) > 2 else f"cut off: {', '.join(smallest)}"
 

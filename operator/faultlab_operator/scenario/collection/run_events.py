@@ -37,19 +37,19 @@ def tell(
     _tell_changes(recorder, scenario, seen, now)
     for system, each in seen.systems.items():
         if each.complaint:
-            recorder.tell_once("scenario", "Waiting", each.complaint, now, subject=str(system))
+            recorder.add_once("scenario", "Waiting", each.complaint, now, subject=str(system))
         elif each.message and not each.ready and _waits_long(after, now):
             said = f"still waiting for {system.name}: {each.message}"
-            recorder.tell_once("scenario", "NotReadyYet", said, now, subject=str(system))
+            recorder.add_once("scenario", "NotReadyYet", said, now, subject=str(system))
     for fault in seen.faults.values():
         record_fault(recorder, fault, now)
     if status is not None and status.phase != "starting":
         known = {"running": "LoadStarted", "finishing": "LoadFinishing", "finished": "LoadFinished"}
         if status.phase in known:
             said = f"the load is {status.phase}: {status.ok} ok, {status.fail} failed, {status.info} unknown"
-            recorder.tell_once("load", known[status.phase], said, now, subject=status.name)
+            recorder.add_once("load", known[status.phase], said, now, subject=status.name)
     if seen.load.failed:
-        recorder.tell_once("load", "LoadFailed", seen.load.failed, now, subject=scenario.metadata.name)
+        recorder.add_once("load", "LoadFailed", seen.load.failed, now, subject=scenario.metadata.name)
 
 
 def _tell_changes(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> None:
@@ -58,7 +58,7 @@ def _tell_changes(recorder: Recorder, scenario: Scenario, seen: Observation, now
         for number, change in enumerate(changes[:given], 1):
             what = json.dumps(change.spec.wire())
             said = f"{system.name} is being changed: {what}"
-            recorder.tell_once(
+            recorder.add_once(
                 "scenario", "SystemChanged", said, now, subject=f"{system.name}, change {number}"
             )
 
@@ -84,9 +84,9 @@ def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
             recorder.add("fault", type_, said, moment, subject=record.name, detail=_edges(type_, record))
     _tell_impact(recorder, record, now)
     if fault.interrupted:
-        recorder.tell_once("fault", "Interrupted", fault.interrupted, now, subject=record.name)
+        recorder.add_once("fault", "Interrupted", fault.interrupted, now, subject=record.name)
     if fault.refused:
-        recorder.tell_once("fault", "Refused", fault.refused, now, subject=record.name)
+        recorder.add_once("fault", "Refused", fault.refused, now, subject=record.name)
 
 
 def _tell_impact(recorder: Recorder, record: FaultRecord, now: str) -> None:
@@ -99,7 +99,7 @@ def _tell_impact(recorder: Recorder, record: FaultRecord, now: str) -> None:
     for pod, count in record.restarts.items():
         for number in range(1, count + 1):
             said = f"a container of {pod} was restarted during {record.name}"
-            recorder.tell_once(
+            recorder.add_once(
                 "fault", "Restarted", said, now, subject=f"{record.name}, {pod}, restart {number}"
             )
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from faultlab.checker import check
 from faultlab.history import Event, Operation, pair_events
-from faultlab_operator.judge.lost_writes import stale_reads, what_was_kept
+from faultlab_operator.judge.lost_writes import check_durability, stale_reads
 
 CHANGES = {"k": ("write", "cas"), "l": ("append",), "c": ("incr",)}
 
@@ -66,7 +66,7 @@ def histories(count: int, forgets: float) -> Iterator[list[Event]]:
 
 def found(events: list[Event]) -> tuple[int, int]:
     operations = pair_events(events)
-    kept = what_was_kept(operations)
+    kept = check_durability(operations)
     return len(kept.gone) + kept.uncounted, len(stale_reads(operations)[1])
 
 
@@ -113,7 +113,7 @@ def two_sided(chance: random.Random) -> tuple[list[Operation], set[str]]:
 
 def test_all_that_one_side_of_a_split_store_took_is_named() -> None:
     operations, lost = two_sided(random.Random(1))
-    kept = what_was_kept(operations)
+    kept = check_durability(operations)
     assert {write.value for write in kept.gone} == lost
     assert (kept.judged, kept.unread) == (sum(1 for each in operations if each.f == "append"), 0)
 
@@ -125,7 +125,7 @@ def test_a_register_that_went_back_is_found_and_one_that_was_covered_is_not() ->
             events += [Event(0, "invoke", "write", "k", written, 10 * time_)]
             events += [Event(0, "ok", "write", "k", written, 10 * time_ + 5)]
         events += [Event(1, "invoke", "read", "k", None, 90), Event(1, "ok", "read", "k", value, 95)]
-        return len(what_was_kept(pair_events(events)).gone)
+        return len(check_durability(pair_events(events)).gone)
 
     assert [ended_with(value) for value in "dcba"] == [0, 1, 2, 3]
 
@@ -138,14 +138,14 @@ def test_what_was_still_there_for_a_while_is_gone_all_the_same() -> None:
     ):  # fmt: skip
         events.append(Event(process, "invoke", f, key, value if f == "append" else None, at))
         events.append(Event(process, "ok", f, key, value, at + 5))
-    kept = what_was_kept(pair_events(events))
+    kept = check_durability(pair_events(events))
     assert [write.value for write in kept.gone] == ["a,"]
     assert kept.unread == 1
 
 
 def test_writes_that_nobody_read_later_are_not_called_kept() -> None:
     events = [Event(0, "invoke", "write", "k", "a", 0), Event(0, "ok", "write", "k", "a", 5)]
-    assert what_was_kept(pair_events(events)).unread == 1
+    assert check_durability(pair_events(events)).unread == 1
 
 
 def test_a_read_that_may_be_late_does_not_take_a_new_write_for_lost() -> None:
@@ -155,8 +155,8 @@ def test_a_read_that_may_be_late_does_not_take_a_new_write_for_lost() -> None:
         events.append(Event(0, "ok", "append", "l", value, at + 5))
     events += [Event(1, "invoke", "read", "l", None, 110), Event(1, "ok", "read", "l", None, 115)]
     operations = pair_events(events)
-    assert [write.value for write in what_was_kept(operations).gone] == ["0,", "1,"]
-    assert [write.value for write in what_was_kept(operations, lag_ns=20).gone] == ["0,"]
+    assert [write.value for write in check_durability(operations).gone] == ["0,", "1,"]
+    assert [write.value for write in check_durability(operations, lag_ns=20).gone] == ["0,"]
 
 
 def test_a_long_history_takes_about_a_second() -> None:
@@ -173,6 +173,6 @@ def test_a_long_history_takes_about_a_second() -> None:
         ]
     operations = pair_events(events)
     started = time.process_time()
-    what_was_kept(operations)
+    check_durability(operations)
     assert stale_reads(operations)[1] == []
     assert time.process_time() - started < 3
