@@ -92,7 +92,7 @@ class KeyFile:
 
 
 async def _heals_at_end(at_end: str, daemon_set: str) -> bool:
-    """Whether what stands is to be undone now."""
+    """Decides whether to undo active injections now."""
     from faultlab_chaos.agent.handover import ApiServer, Handover, check_handover  # See `fast_imports`.
 
     why = f"--at-end {at_end}"

@@ -21,7 +21,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.documents import Output, show
 
 MAX_FAILURES = 3
-"""Failing seeds that are shrunk and written; of further ones only the number is told."""
+"""Failing seeds that are shrunk and written; of further ones only the number is reported."""
 
 TELL_EVERY_S = 30.0
 """Between two lines of progress where no bar can be drawn, as in a file or a CI's log."""

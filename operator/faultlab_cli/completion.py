@@ -1,5 +1,7 @@
 """Shell completions for arguments: known at once, and mostly without a running world."""
 
+# Imports inside functions are deferred to keep start-up fast.
+
 import re
 from collections.abc import Iterator
 from importlib.util import find_spec

@@ -4,6 +4,8 @@ Namespaces, CRDs, operator and agent; the embedded world itself knows nothing bu
 Kubernetes.
 """
 
+# Imports inside functions are deferred to keep start-up fast.
+
 import os
 import socket
 from collections.abc import Iterator

@@ -1,5 +1,7 @@
 """The command `faultlab`: arguments in, the other modules' work, exit codes out."""
 
+# Imports inside functions are deferred to keep start-up fast.
+
 import io
 import os
 import signal

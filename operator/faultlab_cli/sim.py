@@ -1,5 +1,7 @@
 """`faultlab sim`: its arguments. What it does is in campaigns.py, imported only when it is asked for."""
 
+# Imports inside functions are deferred to keep start-up fast.
+
 import os
 import sys
 from datetime import datetime

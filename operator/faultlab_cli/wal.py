@@ -1,5 +1,7 @@
 """`faultlab wal`: a member's log and snapshots as they lie on the disk."""
 
+# Imports inside functions are deferred to keep start-up fast.
+
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 

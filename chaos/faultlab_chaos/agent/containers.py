@@ -40,7 +40,7 @@ class _State(msgspec.Struct):
 
     init_process_pid: int
     init_process_start: int = 0
-    """0: not told (the embedded world's node)."""
+    """0 if unknown (the embedded world's node)."""
 
 
 class ContainerFinder:
@@ -50,7 +50,7 @@ class ContainerFinder:
         self._roots = tuple(roots)
         self._proc = proc
         self._by_id: dict[str, Container] = {}
-        """Found by cgroup before: a look at one process instead of at all of them."""
+        """Found by cgroup before: saves scanning all processes."""
 
     def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
         """Each pod -> its container, or why there is none. Ids may be with or without `SCHEME://`."""

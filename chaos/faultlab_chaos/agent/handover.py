@@ -1,4 +1,4 @@
-"""Whether somebody comes after this agent: asked of the API server when the agent is told to end.
+"""Asks the API server at shutdown whether another agent will take over.
 
 A DaemonSet's pod is ended for two reasons. It is replaced (a rollout, a deleted pod): then the next agent
 takes up what stands, and what stands must not be healed. Or the lab is uninstalled: then nobody comes, and

@@ -18,7 +18,7 @@ BOUNDS_S: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 3.0)
 
 
 class Metrics:
-    """Counts what owners wanted and what became of it. Holds one entry for each injection that stands."""
+    """Counts what owners wanted and what became of it. Holds one entry for each active injection."""
 
     def __init__(self, now_s: Callable[[], float] = time.monotonic) -> None:
         self._now_s = now_s
@@ -30,7 +30,7 @@ class Metrics:
         self._answers: Counter[int] = Counter()
 
     def took(self, wanted: WantedInjections, became: InjectionsStatus, seconds: float) -> None:
-        """An owner has said what it wants, and this is what it was answered after so long."""
+        """Records an owner's request, its result and its duration."""
         now_s = self._now_s()
         self._durations[bisect_left(BOUNDS_S, seconds)] += 1
         self._spent_s += seconds

@@ -79,7 +79,7 @@ class Probes:
         return OpenedProbes(sockets=tuple(sockets))
 
     async def send(self, request: SendProbes) -> SentProbes:
-        """Sends each datagram from inside its source; what could not be sent is told, not raised."""
+        """Sends each datagram from inside its source; what could not be sent is reported, not raised."""
         check_send(request)
         loop = asyncio.get_running_loop()
         return SentProbes(errors=await loop.run_in_executor(self._worker, self._send_inside, request))
@@ -175,7 +175,7 @@ class Probes:
 
 
 def _receiving_socket() -> socket.socket | ChaosError:
-    """One socket hears both families, where the kernel has IPv6."""
+    """One socket receives both families, where the kernel has IPv6."""
     both = socket.has_dualstack_ipv6()
     family = socket.AF_INET6 if both else socket.AF_INET
     made = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)

@@ -77,7 +77,7 @@ class Agent:
         return app
 
     async def _life(self, _app: web.Application) -> AsyncIterator[None]:
-        """Adopts what stands before the first request is served; heals (or leaves) after the last."""
+        """Adopts active injections before the first request is served; heals (or leaves) after the last."""
         await self._inject(self._keeper.tidy)
         adopted = await self._inject(self._keeper.read)
         if adopted.injections:

@@ -36,7 +36,7 @@ def majority(count: int) -> int:
 
 
 def separate(cut_off: Collection[str], rest: Collection[str], direction: Direction = "both") -> Grudge:
-    """The cut between two sides; within a side everybody hears everybody.
+    """The cut between two sides; within a side all nodes are connected.
 
     The building block of the topologies, and how clients are kept from a side:
     `separate({"demo-load"}, {"demo-0", "demo-1"})`.
@@ -97,7 +97,7 @@ def minority(
 
 
 def bridge(nodes: Sequence[str], bridge_node: str | None = None) -> Grudge:
-    """Two halves that do not hear each other, and one node between them that hears and is heard by all.
+    """Two halves that cannot reach each other, and one node between them that is connected to all.
 
     Without a `bridge_node` the middle one is it, as in Jepsen. No `direction`: neither half is "the" cut-off
     side.
@@ -112,7 +112,7 @@ def bridge(nodes: Sequence[str], bridge_node: str | None = None) -> Grudge:
 
 
 def majorities_ring(nodes: Sequence[str]) -> Grudge:
-    """Every node hears a majority, and no two nodes hear the same one.
+    """Every node reaches a majority, and no two nodes reach the same one.
 
     The nodes stand in a ring in the order given, and each hears its nearest neighbours, equally many on
     either side, as few as make a majority with itself: of five, one on each side. Links are two-way. With
@@ -132,7 +132,7 @@ def majorities_ring(nodes: Sequence[str]) -> Grudge:
 
 
 def one_way(sources: Collection[str], targets: Collection[str]) -> Grudge:
-    """The targets do not hear the sources; the other direction is left alone.
+    """The targets drop packets from the sources; the other direction is left alone.
 
     A node may be on both lists (`one_way(nodes, nodes)`: nobody hears anybody): it always hears itself.
     """
@@ -142,7 +142,7 @@ def one_way(sources: Collection[str], targets: Collection[str]) -> Grudge:
 
 
 def groups(nodes: Sequence[str], named: Sequence[Collection[str]]) -> Grudge:
-    """Groups that do not hear each other; nodes that are in none form one more group together."""
+    """Groups that cannot reach each other; nodes that are in none form one more group together."""
     _members(nodes, at_least=2)
     for group in named:
         _strings("a group", group)
@@ -156,7 +156,7 @@ def groups(nodes: Sequence[str], named: Sequence[Collection[str]]) -> Grudge:
 
 
 def complete(nodes: Sequence[str], components: Sequence[Collection[str]]) -> Grudge:
-    """No node hears any node of another component (Jepsen's `complete-grudge`).
+    """No node reaches any node of another component (Jepsen's `complete-grudge`).
 
     Nodes in no component hear and are heard by everybody: that is how `bridge` can be written too.
     """

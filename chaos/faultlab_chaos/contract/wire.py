@@ -35,7 +35,7 @@ class PodRef(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class DropRule(msgspec.Struct, frozen=True, rename="camel"):
-    """One pod and the addresses that it does not hear (packets from them are dropped on arrival)."""
+    """One pod and the addresses whose packets it drops on arrival."""
 
     pod: PodRef
     sources: tuple[str, ...]
@@ -55,7 +55,7 @@ class Injection(msgspec.Struct, frozen=True, rename="camel", tag_field="kind"):
 
 
 class PartitionInjection(Injection, frozen=True, tag="partition"):
-    """Pods that do not hear some addresses."""
+    """Pods that drop packets from some addresses."""
 
     deaf: tuple[DropRule, ...]
 
@@ -75,8 +75,8 @@ class ProcessInjection(Injection, frozen=True, tag="process"):
 
 
 class ClockInjection(Injection, frozen=True, tag="clock"):
-    """Containers that are told another time. Monotonic clocks never run back, also not when it ends: what
-    they have gained they keep."""
+    """Containers whose clocks are shifted. Monotonic clocks never run back, also not when it ends: what they
+    have gained they keep."""
 
     pods: tuple[PodRef, ...]
     wall: bool = True
@@ -132,7 +132,7 @@ class ProbeSocket(msgspec.Struct, frozen=True, rename="camel"):
     socket_id: str
     error: str = ""
     ipv6: bool = False
-    """Whether it hears IPv6 beside IPv4. Agents of version 0.1.0 do not say so: theirs does not."""
+    """Whether it listens on IPv6 as well as IPv4. Agents of version 0.1.0 do not say so: theirs does not."""
 
 
 class OpenedProbes(msgspec.Struct, frozen=True, rename="camel"):

@@ -1,6 +1,6 @@
 """The agent's fault injectors, with each type of injection a folder here and a line in INJECTORS.
 
-`contract.Injector` is what the agent's other rooms may know of one; they ask the table.
+`contract.Injector` is what the agent's other modules may know of one; they ask the table.
 """
 
 from typing import Any, Final

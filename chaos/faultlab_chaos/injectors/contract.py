@@ -26,7 +26,7 @@ class Injector(Protocol[Wish]):
     """One type of injection on one node: a folder beside this module, and a line in `INJECTORS`.
 
     All methods block, and one thread calls them for all types: a slow one would let the leases of the others
-    run out. Pods that are not here, and what the kernel refuses, are told in an injection's state and not
+    run out. Pods that are not here, and what the kernel refuses, are reported in an injection's state and not
     raised: the others are to stand all the same.
     """
 
@@ -53,4 +53,4 @@ class Injector(Protocol[Wish]):
         """Ends everything, of all owners."""
 
     def close(self) -> None:
-        """Nothing is called afterwards. What stands is left to its lease."""
+        """Nothing is called afterwards. Active injections expire with their leases."""

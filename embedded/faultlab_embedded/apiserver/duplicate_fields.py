@@ -1,4 +1,4 @@
-"""Fields that a JSON body gives twice: decoders take the last, and people should hear of it."""
+"""Fields that a JSON body gives twice: decoders take the last, and users should be warned."""
 
 from __future__ import annotations
 

@@ -227,8 +227,8 @@ class Objects:
 
 
 def _refused(method: str, target: Target) -> ApiError:
-    """Builds the error for a method that this path does not support; of custom resources it is said in
-    another way."""
+    """Builds the error for a method that this path does not support; custom resources use different
+    wording."""
     if not target.resource.custom:
         return MethodNotAllowed()
     if target.resource.namespaced and target.namespace is None:

@@ -35,7 +35,7 @@ class DaemonSetReconciler:
         return [(s["metadata"]["namespace"], s["metadata"]["name"]) for s in self._registry.list(RESOURCE)]
 
     def reconcile(self, namespace: str, name: str) -> None:
-        """One look."""
+        """Reconciles one object."""
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return

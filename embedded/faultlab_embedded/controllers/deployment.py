@@ -61,7 +61,7 @@ class DeploymentReconciler:
         return [(namespace, deployment["name"])] if deployment else []
 
     def reconcile(self, namespace: str, name: str) -> None:
-        """One look."""
+        """Reconciles one object."""
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return

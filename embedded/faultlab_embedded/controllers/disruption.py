@@ -36,7 +36,7 @@ class DisruptionReconciler:
             yield (namespace, budget["metadata"]["name"])
 
     def reconcile(self, namespace: str, name: str) -> None:
-        """One look."""
+        """Reconciles one object."""
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return

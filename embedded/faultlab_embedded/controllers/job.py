@@ -31,7 +31,8 @@ class JobReconciler:
         return [Source(RESOURCE, own_key), Source("pods", controller_key("Job"))]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """One look; seconds until a deadline, a back-off or the time to live is over."""
+        """Reconciles one Job; returns the seconds until a deadline, a back-off or the time to live is
+        over."""
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return None

@@ -29,7 +29,7 @@ class ReplicaSetReconciler:
         return [Source(RESOURCE, own_key), Source("pods", claims)]
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """One look."""
+        """Reconciles one object."""
         found = self._registry.find(RESOURCE, namespace, name)
         if found is None:
             return None

@@ -31,7 +31,7 @@ class Reconciler(Protocol):
     """One controller's logic."""
 
     def reconcile(self, namespace: str, name: str) -> float | None:
-        """Makes what is there agree with what is wanted; seconds after which to look again, if not None."""
+        """Reconciles one object; returns the seconds after which to requeue it, or None."""
         ...
 
 
@@ -44,7 +44,7 @@ class Source:
 
 
 class WorkQueue:
-    """Keys to look at, each at most once, in the order they came; a key may be put back for later."""
+    """Keys to reconcile, each at most once, in the order they came; a key may be put back for later."""
 
     def __init__(self) -> None:
         self._ready: dict[Key, None] = {}

@@ -23,7 +23,7 @@ _MIN_READY_CHECK_S = 1.0
 
 @dataclass(frozen=True, slots=True)
 class _Set:
-    """One look at a StatefulSet and its pods."""
+    """A snapshot of a StatefulSet and its pods."""
 
     obj: Object
     pods: dict[int, dict[str, Any]]

@@ -15,7 +15,7 @@ MAX_BEHIND_BYTES = 4 * 1024 * 1024
 
 
 class Audience:
-    """Everybody who hears one run of a container; the log is always among them."""
+    """The consumers of the output of one run of a container; the log is always among them."""
 
     def __init__(self, log: ContainerLog) -> None:
         self._log = log

@@ -31,7 +31,7 @@ class Recorder:
         self._record(obj, "Normal", reason, message, field_path)
 
     def warning(self, obj: Object, reason: str, message: str, field_path: str = "") -> None:
-        """Something that a person may want to look at."""
+        """Records a warning event."""
         self._record(obj, "Warning", reason, message, field_path)
 
     def _record(self, obj: Object, kind: str, reason: str, message: str, field_path: str) -> None:

@@ -221,7 +221,7 @@ async def listen(
     failed: Callable[[str], None] = lambda _: None,
 ) -> AsyncIterator[int]:
     """A local port that leads to a pod's, as long as the context lasts. Yields its number (`local_port`, or a
-    free one). `failed` hears why a connection did not come about."""
+    free one). `failed` receives the reason when a connection fails."""
 
     lives: set[asyncio.Task[Any]] = set()
 

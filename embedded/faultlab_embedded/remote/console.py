@@ -7,6 +7,7 @@ import contextlib
 import os
 import signal
 import sys
+import threading
 from collections.abc import AsyncIterator, Iterator, Sequence
 from typing import IO
 
@@ -51,7 +52,7 @@ async def interact(
 @contextlib.contextmanager
 def _raw(stream: IO[str]) -> Iterator[None]:
     """Keys as they are pressed, without echo."""
-    import termios
+    import termios  # Not available on Windows.
     import tty
 
     before = termios.tcgetattr(stream)
@@ -75,8 +76,6 @@ async def _typed(fd: int) -> AsyncIterator[bytes]:
 
 
 def _read_in_thread(loop: asyncio.AbstractEventLoop, fd: int, data: asyncio.Future[bytes]) -> None:
-    import threading
-
     def settle(piece: bytes) -> None:
         if not data.done():
             data.set_result(piece)

@@ -87,7 +87,7 @@ class SpdyWire:
         return self._early.pop(0) if self._early else await self._next()
 
     async def _next(self) -> Chunk | None:
-        """The next that was said on a stream; streams that are opened meanwhile are accepted."""
+        """Returns the next chunk from any stream; streams that are opened meanwhile are accepted."""
         async for frame in self._frames:
             if isinstance(frame, spdy.Opened):
                 channel = _NAMES.get(frame.headers.get("streamtype", ""))

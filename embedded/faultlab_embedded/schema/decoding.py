@@ -122,7 +122,8 @@ def _time_error(value: str, layout: str) -> str | None:
 
 
 def go_type(schema: Schema) -> str:
-    """The Go type of a value, as its decoder names it. Named kinds of text are not told from plain text."""
+    """The Go type of a value, as its decoder names it. Named kinds of text are not distinguished from plain
+    text."""
     if GO_TYPE in schema:
         return str(schema[GO_TYPE])
     kind = schema.get("type")

@@ -144,7 +144,8 @@ def _enum(value: Any, schema: Schema, path: str) -> Iterable[FieldError]:
 
 
 def _combined(value: Any, schema: Schema, path: str) -> Iterable[FieldError]:
-    """allOf, anyOf, oneOf and not. What fits none is told with the errors of the nearest alternative."""
+    """allOf, anyOf, oneOf and not. A value that fits none is reported with the errors of the nearest
+    alternative."""
     for part in schema.get("allOf") or ():
         yield from validate(value, part, path)
     for word, text in (

@@ -1,1 +1,1 @@
-"""Objects: where they live, how they change, and who is told (`Registry` is the one entry)."""
+"""Object storage, updates and watches (`Registry` is the one entry)."""

@@ -38,7 +38,7 @@ def check_metadata(kind: Resource, meta: Object, old: Object | None) -> list[Fie
 
 
 def without_twins(meta: Object) -> list[str]:
-    """Drop owner references that stand there twice, in place; what the client should be told of it."""
+    """Drop owner references that are duplicated, in place; returns warnings for the client."""
     owners = meta.get("ownerReferences") or []
     kept: list[Object] = []
     twins: list[str] = []

@@ -171,7 +171,7 @@ def leave_out_empty(meta: Object) -> None:
 def decode(
     kind: Resource, obj: Object, *, strict: bool, warnings: list[str] | None, twice: Sequence[str] = ()
 ) -> None:
-    """Bring an object into its kind's shape, in place; unknown fields are refused, told or dropped in
+    """Bring an object into its kind's shape, in place; unknown fields are refused, reported or dropped in
     silence, and so are those that were given `twice`."""
     version = obj["apiVersion"].rpartition("/")[2]
     unknown = kind.strategy(version).decode(obj)

@@ -1,5 +1,7 @@
 """Selects the lab for a command: the embedded world of this machine, or the one in a Kubernetes cluster."""
 
+# Imports inside functions are deferred to keep start-up fast.
+
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path

@@ -70,7 +70,7 @@ class Forwarder:
     def port(
         self, pod: PodName, port: int, *, local_port: int = 0, failed: Callable[[str], None]
     ) -> Iterator[int]:
-        """A loopback port that leads to the pod's; `failed` hears why a connection did not come about."""
+        """A loopback port that leads to the pod's; `failed` receives the reason when a connection fails."""
         listening = listen(self._server, pod, port, local_port=local_port, failed=failed)
         local = asyncio.run_coroutine_threadsafe(listening.__aenter__(), self._loop).result()
         try:

@@ -17,7 +17,7 @@ from faultlab_chaos.errors import ChaosError
 
 
 def main() -> int:
-    """Always 0: what cannot be done is said in the output."""
+    """Always 0: failures are reported in the output."""
     found = {"namespaces": "", "bridge": _attempt(_bridge), "veth": _attempt(_veth)}
     found |= {each.name: "" if each.available else each.message for each in detect("doctor").capabilities}
     json.dump(found, sys.stdout)

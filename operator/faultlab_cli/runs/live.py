@@ -1,4 +1,4 @@
-"""The live view of a run: what the operator serves, drawn for a terminal, or told line by line.
+"""The live view of a run: what the operator serves, drawn for a terminal, or printed line by line.
 
 On a terminal a panel is redrawn in place and every event goes above it, where it stays. Without
 one (a pipe, CI) only the lines are printed.

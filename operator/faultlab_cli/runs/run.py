@@ -1,5 +1,7 @@
 """`faultlab run SCENARIO`: applies it, shows it live, fetches what it leaves, exits with its verdict."""
 
+# Imports inside functions are deferred to keep start-up fast.
+
 import contextlib
 import time
 from collections.abc import Callable, Iterator

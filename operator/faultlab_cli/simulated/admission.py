@@ -1,4 +1,4 @@
-"""Validates objects as an API server does: a simulation has none, and asks all the same."""
+"""Validates objects as an API server does, for simulations, which have none."""
 
 from faultlab_cli.cluster.fields import with_fields
 from faultlab_cli.cluster.kube import Document

@@ -1,4 +1,5 @@
-"""`faultlab run FILE --world simulation`: the phases of a scenario under virtual time, told as they pass."""
+"""`faultlab run FILE --world simulation`: the phases of a scenario under virtual time, printed as they
+pass."""
 
 import asyncio
 import tempfile
@@ -35,7 +36,7 @@ from faultlab_operator.scenario.resource import Scenario
 DEFAULT_SEED = 1
 DEFAULT_NAMESPACE = "faultlab"
 _STEP_S = 0.05
-"""Virtual time between two looks at most: what members say in between is told together."""
+"""The longest virtual time between observations; member events in between are reported together."""
 
 
 class TellingRecorder(Recorder):

@@ -27,7 +27,7 @@ from faultlab.sim.raft.world import SimWorld
 ONE_WAY_NS = 150_000
 """Between a client and a member."""
 LOOK_NS = 250_000_000
-"""Between two looks whether the load is to become another."""
+"""The interval at which the load plan is checked."""
 
 
 class Users:
@@ -159,7 +159,7 @@ class _Waiting:
         self._over = False
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """Completes the request: the answer sets out."""
+        """Completes the request and sends the reply."""
         world = self._users.world
         if world.network.hears(self._users.pod, self._member):
             world.loop.after(ONE_WAY_NS, self._wake, (result, member, term))

@@ -63,7 +63,7 @@ _TICKS_PER_HEARTBEAT = 5
 
 
 class SimulatedWorld:
-    """One scenario's; `faultlab_operator.scenario.world.World`."""
+    """Simulates one scenario, with the interface of `faultlab_operator.scenario.world.World`."""
 
     def __init__(self, scenario: Scenario, recorder: Recorder, directory: Path, seed: int) -> None:
         """`directory` is where the run's files go, and `recorder` writes the events there. Raises CliError
@@ -94,7 +94,7 @@ class SimulatedWorld:
         return self._clock.wall_time()
 
     def advance(self, duration_s: float) -> None:
-        """Lets so much virtual time pass, and records what members said in it."""
+        """Advances virtual time and records the members' events."""
         loop = self.sim.loop
         until = loop.now + int(duration_s * 1e9)
         while loop.now < until:
@@ -213,7 +213,7 @@ class SimulatedWorld:
                 self.recorder.add_member_event(event)
 
     def _note_violation(self) -> None:
-        """The simulator's own look at the promises, as an event that the judge knows."""
+        """Records an invariant violation found by the simulator as an event that the judge knows."""
         violation, self.sim.observer.violation = self.sim.observer.violation, None
         if violation is not None:
             # Of the system as a whole, but the judge looks at what members say.

@@ -1,5 +1,7 @@
 """`--output json|yaml`: what a command prints for programs, in the documents that the API has for it."""
 
+# Imports inside functions are deferred to keep start-up fast.
+
 from enum import StrEnum
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""`faultlab events`: what is told in the lab, line by line."""
+"""`faultlab events`: the lab's events, line by line."""
 
 import heapq
 import time

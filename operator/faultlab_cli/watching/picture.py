@@ -14,7 +14,7 @@ SLOT_MS: Final = 1000
 """The time covered by one column of a lane."""
 LONGEST_LANE: Final = 120
 NARROWEST_LANE: Final = 10
-"""The minimum readable width of a lane. If less is available, then there is none."""
+"""The minimum readable width of a lane; narrower lanes are omitted."""
 LONGEST_NAME: Final = 24
 INDENT: Final = 2
 SHARDED: Final = "ShardedStore"

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import select
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -95,7 +96,7 @@ class Clock:
 def keyboard() -> Iterator[Callable[[], list[str]]]:
     """Keys as they are pressed, without Enter and unseen. None where no person types."""
     try:
-        import termios
+        import termios  # Not available on Windows.
         import tty
     except ImportError:  # Windows: Ctrl-C remains
         yield list
@@ -117,8 +118,6 @@ def keyboard() -> Iterator[Callable[[], list[str]]]:
 
 
 def _read_keys(terminal: int) -> list[str]:
-    import select
-
     if not select.select([terminal], [], [], 0)[0]:
         return []
     text = os.read(terminal, 64).decode(errors="replace")

@@ -90,7 +90,7 @@ def events(lines: Iterable[str]) -> Iterator[tuple[str, Change]]:
 
 
 class Feed:
-    """The same in a thread, for who has other things to look after. The thread ends with the process."""
+    """The same in a thread, for callers that must not block. The thread ends with the process."""
 
     def __init__(self, news: Iterator[News]) -> None:
         self._waiting: queue.Queue[News | BaseException] = queue.Queue(MOST_WAITING)

@@ -1,1 +1,1 @@
-"""Processes that are told another time."""
+"""Processes whose clocks are shifted."""

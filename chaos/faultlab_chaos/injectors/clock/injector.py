@@ -1,4 +1,4 @@
-"""Keeps clocks shifted, and looks through the eyes of those that it concerns whether they are.
+"""Keeps clocks shifted, and verifies the shift with the targets' own vDSO code.
 
 Nothing has to be remembered: in the memory of each process stands whose shift it is and until when, so that
 a later agent goes on with it.
@@ -110,7 +110,7 @@ class ClockInjector:
         return states + [_state(names, message, 0) for names, message in left if message]
 
     def tidy(self) -> None:
-        """Takes up what stands in the memory of processes, and takes out what has ended there."""
+        """Adopts the shifts found in processes' memory, and removes expired ones."""
         if not self._adopted:
             self._adopted = True
             self._adopt()

@@ -1,4 +1,4 @@
-"""The agent's end of the process that looks at clocks through the code of others (`vdso_reader.py`)."""
+"""The agent's end of the process that reads clocks with other processes' code (`vdso_reader.py`)."""
 
 import json
 import select

@@ -40,8 +40,7 @@ def true_ns(clock: int) -> int:
 
 
 def ahead(read: Reader, clock: int, true_clock: int) -> tuple[int, int]:
-    """Returns the true time and the shifted clock's offset, in ns: of many looks the least
-    disturbed."""
+    """Returns the true time and the shifted clock's offset, in ns, from the least disturbed sample."""
     samples = []
     for _ in range(TRIES):
         before = true_ns(true_clock)

@@ -335,7 +335,7 @@ def _state(
 
 
 def _state_of(cut: Cut, container: Container) -> InjectionState:
-    """A table that carries no label is told by its name."""
+    """A table that carries no label is identified by its name."""
     label = cut.label
     return InjectionState(
         id=label.injection if label else cut.table,

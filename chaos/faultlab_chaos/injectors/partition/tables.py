@@ -45,7 +45,7 @@ class Label(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Cut(NamedTuple):
-    """One injection as it stands in the kernel."""
+    """One injection as installed in the kernel."""
 
     table: str
     """The name of its tables."""

@@ -47,7 +47,7 @@ class Input:
                 return
 
     async def end(self) -> None:
-        """No more comes: a terminal is told as its user would do it, with Ctrl-D."""
+        """Ends the input; a terminal receives Ctrl-D."""
         if self._terminal:
             await self.write(_END_OF_INPUT)
         else:

@@ -12,6 +12,7 @@ from typing import Any
 
 import aiohttp
 import pytest
+from captured_output import CapturedOutput
 
 from faultlab_embedded.apiserver.subresources import connects
 from faultlab_embedded.remote import sessions
@@ -34,18 +35,6 @@ def server(api: Any) -> ApiServer:
     return ApiServer(api.url, lambda: headers, ssl.create_default_context(cafile=str(api.ca)))
 
 
-class Heard:
-    """What a program wrote, by channel."""
-
-    def __init__(self) -> None:
-        self.all = {Channel.STDOUT: b"", Channel.STDERR: b""}
-        self.some = asyncio.Event()
-
-    def __call__(self, channel: Channel, data: bytes) -> None:
-        self.all[channel] += data
-        self.some.set()
-
-
 async def typed(*lines: str) -> AsyncIterator[bytes]:
     for line in lines:
         yield f"{line}\n".encode()
@@ -54,16 +43,16 @@ async def typed(*lines: str) -> AsyncIterator[bytes]:
 async def test_a_program_gets_its_words_and_input_and_tells_output_and_exit_code(
     api: Any, server: ApiServer
 ) -> None:
-    heard = Heard()
-    assert await execute(server, POD, ["shout", "a b"], heard, stdin=typed("one", "exit 3")) == 3
-    assert heard.all == {Channel.STDOUT: b"ONE", Channel.STDERR: b"!"}
+    captured = CapturedOutput()
+    assert await execute(server, POD, ["shout", "a b"], captured, stdin=typed("one", "exit 3")) == 3
+    assert captured.all == {Channel.STDOUT: b"ONE", Channel.STDERR: b"!"}
     assert api.node.program.started == [(["shout", "a b"], True, False)]
 
 
 async def test_a_program_learns_of_the_end_of_its_input(server: ApiServer) -> None:
-    heard = Heard()
-    assert await execute(server, POD, ["shout"], heard, stdin=typed("one")) == 0
-    assert heard.all[Channel.STDOUT] == b"ONEbye"
+    captured = CapturedOutput()
+    assert await execute(server, POD, ["shout"], captured, stdin=typed("one")) == 0
+    assert captured.all[Channel.STDOUT] == b"ONEbye"
 
 
 async def test_a_terminal_has_a_size_and_one_output(api: Any, server: ApiServer) -> None:
@@ -74,19 +63,19 @@ async def test_a_terminal_has_a_size_and_one_output(api: Any, server: ApiServer)
         await asyncio.wait_for(api.node.program.sized.wait(), DEADLINE_S)
         yield b"one\nexit 0"
 
-    heard = Heard()
-    assert await execute(server, POD, ["sh"], heard, stdin=until_sized(), terminal=sizes()) == 0
+    captured = CapturedOutput()
+    assert await execute(server, POD, ["sh"], captured, stdin=until_sized(), terminal=sizes()) == 0
     assert api.node.program.started == [(["sh"], True, True)]
-    assert (api.node.program.size, heard.all) == ((77, 33), {Channel.STDOUT: b"ONE", Channel.STDERR: b""})
+    assert (api.node.program.size, captured.all) == ((77, 33), {Channel.STDOUT: b"ONE", Channel.STDERR: b""})
 
 
 async def test_what_cannot_be_started_or_is_not_there_is_told(server: ApiServer) -> None:
     with pytest.raises(RemoteError, match="there is no such program"):
-        await execute(server, POD, ["nosuch"], Heard())
+        await execute(server, POD, ["nosuch"], CapturedOutput())
     with pytest.raises(RemoteError, match="container x is not valid for pod p"):
-        await execute(server, PodName("default", "p", "x"), ["ls"], Heard())
+        await execute(server, PodName("default", "p", "x"), ["ls"], CapturedOutput())
     with pytest.raises(RemoteError, match='pods "q" not found'):
-        await execute(server, PodName("default", "q"), ["ls"], Heard())
+        await execute(server, PodName("default", "q"), ["ls"], CapturedOutput())
 
 
 @pytest.mark.parametrize("stuck", [False, True])
@@ -95,18 +84,18 @@ async def test_a_client_that_vanishes_hangs_its_program_up(
 ) -> None:
     """Even where nobody reads what it sent, since the program takes nothing."""
     monkeypatch.setattr(sessions, "KEEP_ALIVE_S", 0.05)
-    heard = Heard()
+    captured = CapturedOutput()
 
     async def much() -> AsyncIterator[bytes]:
         yield b"one"
-        await heard.some.wait()
+        await captured.some.wait()
         api.node.program.stuck = stuck
         while stuck:
             yield bytes(32 * 1024)
         await asyncio.Event().wait()
 
-    talk = asyncio.create_task(execute(server, POD, ["shout"], heard, stdin=much()))
-    await asyncio.wait_for(heard.some.wait(), DEADLINE_S)
+    talk = asyncio.create_task(execute(server, POD, ["shout"], captured, stdin=much()))
+    await asyncio.wait_for(captured.some.wait(), DEADLINE_S)
     assert not api.node.program.hung_up.is_set()
     talk.cancel()
     await asyncio.wait_for(api.node.program.hung_up.wait(), DEADLINE_S)
@@ -133,17 +122,17 @@ async def test_requests_that_make_no_sense_get_a_status(
 
 async def test_connections_are_bounded(server: ApiServer, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(connects, "MAX_CONNECTIONS", 1)
-    heard = Heard()
+    captured = CapturedOutput()
     ended = asyncio.Event()
 
     async def waiting() -> AsyncIterator[bytes]:
         yield b"one"
         await ended.wait()
 
-    first = asyncio.create_task(execute(server, POD, ["shout"], heard, stdin=waiting()))
-    await asyncio.wait_for(heard.some.wait(), DEADLINE_S)
+    first = asyncio.create_task(execute(server, POD, ["shout"], captured, stdin=waiting()))
+    await asyncio.wait_for(captured.some.wait(), DEADLINE_S)
     with pytest.raises(RemoteError, match="1 connections to pods are open"):
-        await execute(server, POD, ["ls"], Heard())
+        await execute(server, POD, ["ls"], CapturedOutput())
     ended.set()
     assert await asyncio.wait_for(first, DEADLINE_S) == 0
 

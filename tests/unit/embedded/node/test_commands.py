@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 import yaml
+from captured_output import CapturedOutput
 
 from faultlab_embedded.remote.channels import Channel
 from faultlab_embedded.remote.client import ApiServer, PodName, RemoteError, attach, execute, listen
@@ -53,21 +54,11 @@ def _running(api: Any, server: ApiServer, until: Until) -> None:
     until(lambda: api.phase("host") == "Running")
 
 
-class Heard:
-    def __init__(self) -> None:
-        self.all = {Channel.STDOUT: b"", Channel.STDERR: b""}
-        self.some = asyncio.Event()
-
-    def __call__(self, channel: Channel, data: bytes) -> None:
-        self.all[channel] += data
-        self.some.set()
-
-
 async def shell(server: ApiServer, script: str, **more: Any) -> tuple[int, str, str]:
     """Exit code, output and errors."""
-    heard = Heard()
-    code = await asyncio.wait_for(execute(server, POD, ["sh", "-c", script], heard, **more), DEADLINE_S)
-    return code, heard.all[Channel.STDOUT].decode(), heard.all[Channel.STDERR].decode()
+    captured = CapturedOutput()
+    code = await asyncio.wait_for(execute(server, POD, ["sh", "-c", script], captured, **more), DEADLINE_S)
+    return code, captured.all[Channel.STDOUT].decode(), captured.all[Channel.STDERR].decode()
 
 
 async def typed(*pieces: bytes) -> AsyncIterator[bytes]:
@@ -106,16 +97,16 @@ async def test_a_terminal_is_one(server: ApiServer) -> None:
 
 async def test_what_is_not_a_program_is_named(server: ApiServer) -> None:
     with pytest.raises(RemoteError, match='exec: "nosuch": executable file not found'):
-        await execute(server, POD, ["nosuch"], Heard())
+        await execute(server, POD, ["nosuch"], CapturedOutput())
 
 
 @pytest.mark.parametrize("terminal", [False, True])
 async def test_a_client_that_vanishes_leaves_no_process(server: ApiServer, terminal: bool) -> None:
-    heard = Heard()
+    captured = CapturedOutput()
     script = "trap '' HUP; sleep 4321 & (sleep 4321; :) & echo; wait"
     more: dict[str, Any] = {"terminal": sizes()} if terminal else {}
-    client = asyncio.create_task(execute(server, POD, ["sh", "-c", script], heard, **more))
-    await asyncio.wait_for(heard.some.wait(), DEADLINE_S)
+    client = asyncio.create_task(execute(server, POD, ["sh", "-c", script], captured, **more))
+    await asyncio.wait_for(captured.some.wait(), DEADLINE_S)
     count = "ps ax -o stat=,args= | grep -v ^Z | grep -c '[s]leep 4321'"
     assert int((await shell(server, count))[1]) >= 2
     client.cancel()
@@ -137,10 +128,10 @@ async def test_attached_is_who_hears_and_talks_to_the_containers_own_program(
     container = {"stdin": True, "stdinOnce": True}
     api.run("talker", ["sh", "-c", "cat; exit 6"], container=container)
     until(lambda: api.phase("talker") == "Running")
-    heard = Heard()
+    captured = CapturedOutput()
     talker = PodName("default", "talker")
-    await asyncio.wait_for(attach(server, talker, heard, stdin=typed(b"hello\n")), DEADLINE_S)
-    assert heard.all[Channel.STDOUT] == b"hello\n"
+    await asyncio.wait_for(attach(server, talker, captured, stdin=typed(b"hello\n")), DEADLINE_S)
+    assert captured.all[Channel.STDOUT] == b"hello\n"
     until(lambda: api.phase("talker") == "Failed")
     assert api.logs("talker") == "hello\n"
 
@@ -150,13 +141,13 @@ async def test_a_pod_that_ends_takes_its_programs_and_ports(
 ) -> None:
     api.run("brief", ["python", "-c", LISTENER])
     until(lambda: api.phase("brief") == "Running")
-    brief, heard = PodName("default", "brief"), Heard()
-    running = asyncio.create_task(execute(server, brief, ["sh", "-c", "echo; sleep 1000"], heard))
-    await asyncio.wait_for(heard.some.wait(), DEADLINE_S)
+    brief, captured = PodName("default", "brief"), CapturedOutput()
+    running = asyncio.create_task(execute(server, brief, ["sh", "-c", "echo; sleep 1000"], captured))
+    await asyncio.wait_for(captured.some.wait(), DEADLINE_S)
     async with listen(server, brief, 7777) as port:
         reader, _ = await asyncio.open_connection("127.0.0.1", port)
         await asyncio.to_thread(api.delete, "pods", "brief", 0)
         assert await asyncio.wait_for(running, DEADLINE_S) == 137
         assert await asyncio.wait_for(reader.read(), DEADLINE_S) == b""
     with pytest.raises(RemoteError, match="not found"):
-        await execute(server, brief, ["true"], heard)
+        await execute(server, brief, ["true"], captured)
