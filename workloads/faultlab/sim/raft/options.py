@@ -45,7 +45,7 @@ class DiskOptions(msgspec.Struct, frozen=True, kw_only=True):
     latency_ns: int = 300_000
     """The mean of one job."""
     segment_bytes: int = 16 * 1024
-    """Of the write-ahead log."""
+    """The segment size of the write-ahead log."""
 
 
 class ClientOptions(msgspec.Struct, frozen=True, kw_only=True):
