@@ -12,7 +12,7 @@ def bare_host(host: str) -> str:
 
 
 def url_host(host: str) -> str:
-    """As a URL has it: IPv6 in brackets, and its zone's percent sign escaped (RFC 3986, RFC 6874)."""
+    """Formats a host for a URL: IPv6 in brackets, its zone's percent sign escaped (RFC 3986, RFC 6874)."""
     return f"[{host.replace('%', '%25')}]" if ":" in host else host
 
 
@@ -22,7 +22,7 @@ def host_port(host: str, port: int) -> str:
 
 
 def listen_host(host: str) -> str | None:
-    """What an event loop's `create_server` takes for `host`.
+    """Converts `host` for an event loop's `create_server`.
 
     It opens one socket for each family if given None, and passes over a family that the kernel does not have;
     given `::` it would take no IPv4.

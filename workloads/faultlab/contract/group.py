@@ -41,6 +41,6 @@ class GroupStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
 
     cluster: str
     latest: str = ""
-    """What the member has told last, in its own words."""
+    """The message of the member's latest event."""
     shows: dict[str, Any] = msgspec.field(default_factory=dict)
-    """What the protocol counts, if it does."""
+    """The protocol's own counters, if any."""

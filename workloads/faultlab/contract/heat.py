@@ -17,11 +17,11 @@ EVEN: Final = 1.25
 HOTTEST: Final = 2.75
 """From this multiple on it is at the highest level."""
 _NOISE: Final = 0.1
-"""Of the highest load of any node. Below it, differences are chance."""
+"""A share of the highest load of any node. Below it, differences are chance."""
 
 
 def node_levels(heat: HeatMap) -> dict[str, list[int | None]]:
-    """By node, a level for each column: None where the load is unknown, 0 where there is none."""
+    """Returns each node's level for each column: None for an unknown load, 0 for none."""
     rows = [row for row in heat.rows if row.group == NODES]
     columns = [
         [value for value in column if value is not None] or [0.0]

@@ -4,10 +4,10 @@ from typing import Final
 
 SYSTEM_KIND: Final = "faultlab.dev/system-kind"
 SYSTEM_NAME: Final = "faultlab.dev/system-name"
-"""Of everything that is made for a system: its resource's kind and name."""
+"""The resource's kind and name label everything that is created for a system."""
 
 SCENARIO: Final = "faultlab.dev/scenario"
-"""Of everything that a scenario makes, and of the pods of its own StatefulSets and Deployments: its name."""
+"""A scenario's name labels everything that it creates, and the pods of its StatefulSets and Deployments."""
 
 CHAOS: Final = "faultlab.dev/chaos"
-"""Of a namespace, `enabled`: faults may be injected there."""
+"""A namespace label: `enabled` allows faults there."""

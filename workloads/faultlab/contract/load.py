@@ -51,10 +51,10 @@ class Keys(msgspec.Struct, frozen=True, rename="camel"):
     """How many keys there are, and how often each is chosen. `faultlab.load.distributions` has the table."""
 
     count: int = 50
-    """Of `sequential`: after so many new keys it begins with the first again."""
+    """For `sequential`: after so many new keys it begins with the first again."""
     distribution: Distribution = "uniform"
     exponent: float = 0.99
-    """Of `zipfian` and `latest`."""
+    """Applies to `zipfian` and `latest`."""
     hot_keys: int = 1
     """How many are hot at a time, of `hotspot` and `moving`: neighbours, from the first key on."""
     hot_reads: float = 0.5
@@ -62,7 +62,7 @@ class Keys(msgspec.Struct, frozen=True, rename="camel"):
     hot_writes: float = 0.5
     """The same of what changes keys."""
     move_every_ms: int = 10_000
-    """Of `moving`."""
+    """Applies to `moving`."""
     ordered: bool = False
     """Numbers are padded and stand first in keys' names: the order of names is that of numbers."""
 
@@ -73,7 +73,7 @@ class Keys(msgspec.Struct, frozen=True, rename="camel"):
 
 
 MOST_NEW_KEYS = 20_000
-"""Of `sequential`: each is read once more when the load has ended, in bounded time."""
+"""For `sequential`: each is read once more when the load has ended, in bounded time."""
 
 
 Reads = Literal["linearizable", "serializable"]
@@ -96,7 +96,7 @@ class Spikes(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Waves(msgspec.Struct, frozen=True, rename="camel"):
-    """From the load to `times` the load and back, evenly as a sine does it."""
+    """Varies the load sinusoidally between its base and `times` its base."""
 
     times: float
     every_ms: int
@@ -112,7 +112,7 @@ class Shape(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Stop(msgspec.Struct, frozen=True, rename="camel"):
-    """What ends the load by itself, whichever comes first."""
+    """Conditions that end the load; the first one reached applies."""
 
     after_ms: int | None = None
     operations: int | None = None
@@ -120,7 +120,7 @@ class Stop(msgspec.Struct, frozen=True, rename="camel"):
     error_rate: float | None = None
     """The part of the operations of the last seconds that failed or of which nobody knows."""
     p99_ms: float | None = None
-    """Of the last seconds."""
+    """The 99th percentile of the last seconds."""
 
 
 class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
@@ -152,7 +152,7 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """Where the files `username` and `password` are that clients log in with; None: they do not."""
     key_prefix: str = ""
     speaks: str = "faultlab"
-    """What the members understand; `faultlab`: RESP with the lab's own extensions. `faultlab.load` has the
+    """The members' protocol; `faultlab` is RESP with the lab's own extensions. `faultlab.load` has the
     table."""
     reads: Reads = "linearizable"
     shape: Shape | None = None
@@ -168,7 +168,7 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
 
 
 class LoadOffer(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """What to offer from now on; what is None stays as it is."""
+    """A change to the offered load; fields that are None stay unchanged."""
 
     users: int | None = None
     arrival: Arrival | None = None
@@ -194,7 +194,7 @@ class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
     message: str
     """One line that says what, by whom and when."""
     lasted_ns: int = 0
-    """Of what had an end by itself."""
+    """The duration of a change that ended by itself."""
 
     @property
     def from_outside(self) -> bool:
@@ -203,7 +203,7 @@ class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class LoadPace(msgspec.Struct, frozen=True, rename="camel"):
-    """What became of the load lately, as far as it has offered the same all the time."""
+    """The load's recent results, over a period with a constant offer."""
 
     seconds: float
     """How long that has been looked at."""
@@ -212,7 +212,8 @@ class LoadPace(msgspec.Struct, frozen=True, rename="camel"):
     p50_ms: float | None
     p99_ms: float | None = None
     errors_per_second: float = 0.0
-    """Of these, what failed or of which nobody knows. A cas that lost its race is no error."""
+    """The rate of operations that failed or whose outcome is unknown. A cas that lost its race is no
+    error."""
 
 
 PROCESSES_PER_WORKER: Final = 10_000_000
@@ -225,7 +226,7 @@ LATENCY_BOUNDS_S: Final = (
 
 
 class LoadWindow(msgspec.Struct, frozen=True, rename="camel"):
-    """What happened in the last second. Latencies in milliseconds, from the intended start."""
+    """The statistics of the last second. Latencies in milliseconds, from the intended start."""
 
     operations_per_second: float
     writes_offered_per_second: float
@@ -264,19 +265,19 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     unread: int = 0
     """Once finished: keys that could not be read once more in the final read's time."""
     users_wanted: int | None = None
-    """As it was last asked for, by whomever; `users` are there."""
+    """The number of users last requested; `users` is the number running."""
     offered_per_second: float | None = None
     """The constant rate at which operations are due now; None where replies set the pace."""
     told: LoadOffer | None = None
-    """What the lab told it last, its configuration to begin with."""
+    """The lab's latest offer; initially the configuration."""
     pace: LoadPace | None = None
     changes: tuple[LoadChange, ...] = ()
     """In order; the first hundred."""
     busy: int = 0
-    """Of `fail`: refused for want of capacity, with `-BUSY`."""
+    """The part of `fail` that was refused with `-BUSY` for lack of capacity."""
     latencies: tuple[int, ...] = ()
-    """Of `ok`, how many took as long as each of LATENCY_BOUNDS_S and longer than the one before; the last:
-    longer than all. From when they were due. Empty where nobody counts."""
+    """A histogram of `ok` over LATENCY_BOUNDS_S, not cumulative; the last bucket exceeds all bounds. From
+    when they were due. Empty where nobody counts."""
     latency_sum_s: float = 0.0
     times: float | None = None
     """How many times the load is offered now, by its shape; None without one."""

@@ -1,4 +1,4 @@
-"""What the Faults tab of Locust's page shows, and who tells it.
+"""The documents behind the Faults tab of Locust's page, and their sources.
 
 A load pod knows its own operations, by member and by what became of them. Faults and leaders are known to the
 operator, which tells the load of those around it. So the tab has one source, whichever way the page was
@@ -13,10 +13,10 @@ import msgspec
 from faultlab.contract.observatory import Change
 
 LOAD_ID = "load"
-"""Of the load itself, in `Tick.loads`. What it did at one member has `LOAD_ID MEMBER`."""
+"""The id of the load itself, in `Tick.loads`. What it did at one member has `LOAD_ID MEMBER`."""
 
 MOST_NEWS_BYTES = 4 * 1024**2
-"""Of one `LabNews`."""
+"""The maximum size of one `LabNews`."""
 
 
 class LabNews(msgspec.Struct, frozen=True, rename="camel"):
@@ -33,7 +33,7 @@ class ErrorCount(msgspec.Struct, frozen=True, rename="camel"):
     outcome: str
     """`fail`: it certainly did not happen. `info`: nobody knows."""
     error: str
-    """As the clients saw it, without its numbers and addresses."""
+    """The error that clients saw, without numbers and addresses."""
     count: int
     last_ms: int
 

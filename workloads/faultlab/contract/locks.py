@@ -57,12 +57,13 @@ def owner_of(hold: str) -> tuple[str, int]:
 
 
 class Evidence(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """What only the guard knows about an overlap or a stale write."""
+    """Details of an overlap or a stale write that only the guard knows."""
 
     about: str
     """The `detail` of that event."""
     lease_left_ms: int | None = None
-    """Of the earlier holder; negative once the lease has run out, None if the guard does not know it."""
+    """The remaining lease of the earlier holder; negative once the lease has run out, None if the guard does
+    not know it."""
     before: str | None = None
     """The fenced register's value before a stale write."""
     after: str | None = None
@@ -73,9 +74,9 @@ class LockersConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
     """The JSON file of `faultlab-node lockers --config FILE`: some clients of one lock."""
 
     name: str
-    """Of the pod."""
+    """The name of the pod."""
     backend: str
-    """As the comparison calls it; the key in the history, and the lock's name at the guard."""
+    """The backend's name in the comparison; also the history's key and the lock's name at the guard."""
     url: str
     """Where the lock is, as `faultlab.locks` has it: `redlock://a:6379,b:6379,c:6379`."""
     guard: str
@@ -104,7 +105,7 @@ class LockersConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
 
 
 class Holding(msgspec.Struct, frozen=True, rename="camel"):
-    """What one client holds now."""
+    """One client's current hold."""
 
     client: int
     hold: str
@@ -126,11 +127,11 @@ class LockersStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     holding: tuple[Holding, ...] = ()
     acquire_p50_ms: float | None = None
     acquire_p99_ms: float | None = None
-    """Of the last thousand acquisitions."""
+    """The 99th percentile of the last thousand acquisitions."""
 
 
 class LockCounts(msgspec.Struct, frozen=True, rename="camel"):
-    """What the guard has seen of one lock."""
+    """The guard's counters for one lock."""
 
     holds: int = 0
     """That entered the critical section."""
@@ -139,7 +140,7 @@ class LockCounts(msgspec.Struct, frozen=True, rename="camel"):
     stale_accepted: int = 0
     """Writes of a hold after which a later one had entered, as the register without a check took them."""
     stale_refused: int = 0
-    """Of these, how many the register that compares tokens refused."""
+    """The number of stale writes that the fenced register refused."""
     available_percent: float | None = None
     """The share of the time since the first hold in which the lock was available, see UNUSUAL_S."""
 
@@ -155,7 +156,7 @@ class Kept(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Contents(msgspec.Struct, frozen=True, rename="camel"):
-    """What a lock protects, kept twice."""
+    """The data that a lock protects, kept twice."""
 
     open: Kept = Kept()
     """Takes whatever comes."""
@@ -164,7 +165,7 @@ class Contents(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Verdicts(NamedTuple):
-    """What the guard answers to a write: whether each register took it."""
+    """The guard's reply to a write: whether each register accepted it."""
 
     open: bool
     fenced: bool

@@ -1,4 +1,4 @@
-"""What members say of themselves, and how one member of a RaftCluster is configured and given orders.
+"""Members' status and events, and the configuration and admin commands of a RaftCluster member.
 
 The configuration is one JSON file, the same for all members of a cluster (a ConfigMap); which of
 them a process is, it learns from `--member`, else from the environment variable `POD_NAME`.
@@ -87,7 +87,7 @@ class RaftConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
 
 
 class PeerProgress(msgspec.Struct, frozen=True, rename="camel"):
-    """What a leader knows of one follower."""
+    """A leader's view of one follower."""
 
     match_index: int
     in_flight: int
@@ -106,10 +106,10 @@ class MemberIdentity(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class ConfigurationStatus(msgspec.Struct, frozen=True, rename="camel"):
-    """Who decides, as the latest configuration in a member's log says, committed or not."""
+    """The membership in the latest configuration of a member's log, committed or not."""
 
     index: int
-    """Of its entry; 0 for the configuration that the cluster began with."""
+    """The index of its entry; 0 for the configuration that the cluster began with."""
     voters: tuple[MemberIdentity, ...] = ()
     outgoing: tuple[MemberIdentity, ...] = ()
     """Not empty while a change is under way (joint consensus): the voters before it, whose majority
@@ -118,13 +118,13 @@ class ConfigurationStatus(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class MemberStatus(msgspec.Struct, frozen=True, rename="camel", kw_only=True):
-    """What is known of a member whatever it runs; a system's own fields stand in a subclass.
+    """The status fields common to all systems; a system adds its own in a subclass.
 
     Members of the lab's own say it at `GET /status`; of others it is put together from what they answer.
     """
 
     system: str
-    """What the member runs: `raft`, `paxos`, `redis`, `etcd`."""
+    """The system that the member runs: `raft`, `paxos`, `redis`, `etcd`."""
     member: str
     version: str = ""
     role: str | None = None
@@ -132,7 +132,7 @@ class MemberStatus(msgspec.Struct, frozen=True, rename="camel", kw_only=True):
     term: int | None = None
     """The latest that the member knows: a number that grows with each leader. None where there is none."""
     leader: str | None = None
-    """Whom the member follows: itself, if it takes itself for the leader."""
+    """The leader according to this member, which may be itself."""
     ready: bool = False
     """It serves clients, as far as it can tell."""
     started_at: str = ""
@@ -146,7 +146,7 @@ class MemberStatus(msgspec.Struct, frozen=True, rename="camel", kw_only=True):
         return self.leader == self.member
 
     def news(self) -> tuple[object, ...]:
-        """What of it is worth telling at once when it changes: indexes move all the time."""
+        """Returns the fields whose change is reported at once; indexes change too often for that."""
         return self.role, self.term, self.leader, self.ready, self.started_at
 
 
@@ -175,17 +175,17 @@ class RaftStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     snapshot_index: int = 0
     """The last entry in the latest snapshot; 0 without one."""
     first_index: int = 1
-    """Of the log; entries before it are in the snapshot only."""
+    """The first index of the log; entries before it are in the snapshot only."""
     log_bytes: int = 0
-    """Of the log on disk."""
+    """The bytes of the log on disk."""
     language: int = 1
     """The version of the log's commands that this member knows."""
     language_needed: int = 1
-    """What a member must know to apply the log so far. 1: one of commit 4c9ffff still could, so the cluster
-    may be put back to it."""
+    """The log format version needed to apply the log so far. 1: one of commit 4c9ffff still could, so the
+    cluster may be put back to it."""
 
     def news(self) -> tuple[object, ...]:
-        """With who decides."""
+        """Adds the membership to the fields reported at once."""
         return *super().news(), self.configuration
 
 
@@ -207,28 +207,28 @@ class MembershipRequest(msgspec.Struct, frozen=True, rename="camel", forbid_unkn
 
 
 class TransferReply(msgspec.Struct, frozen=True, rename="camel"):
-    """What `POST /transfer` answers: 200 once another leads; 409 where this member does not lead, or did not
-    get rid of it in time."""
+    """The reply to `POST /transfer`: 200 once another member leads; 409 if this member does not lead, or the
+    transfer timed out."""
 
     leader: str | None
-    """Whom this member follows now; on 409 the one to ask."""
+    """The leader according to this member; on 409, the one to ask."""
 
 
 class MembershipReply(msgspec.Struct, frozen=True, rename="camel"):
-    """What `POST /membership` answers: 200 once it is reached, 202 until then. Repeat the request:
-    what cannot be begun yet is not remembered."""
+    """The reply to `POST /membership`: 200 once the membership is reached, 202 until then. Repeat the
+    request: what cannot be begun yet is not remembered."""
 
     reached: bool
     configuration: ConfigurationStatus
     waiting_for: str | None = None
-    """What it waits for, in words."""
+    """A description of the pending step."""
     committed: bool = False
     """`configuration` stays in the log. One that is not committed may be lost with its leader, and the ids
     that it gave with it: no member may start under them yet."""
 
 
 Weight = Literal["alarm", "news", "detail", "checkpoint"]
-"""Who wants to know of an event. `alarm`: everybody, for a promise is broken. `news`: everybody who watches.
+"""The importance of an event. `alarm`: everybody, for a promise is broken. `news`: everybody who watches.
 `detail`: whoever looks closely, in files and reports. `checkpoint`: the judge alone, there are hundreds a
 minute."""
 

@@ -1,4 +1,4 @@
-"""What browsers get from the lab's page: the lab as it is, and whatever changes, live and of past runs alike.
+"""The documents of the lab's page: the lab's state and its changes, live and for past runs.
 
 All addresses are relative to the page, which may stand under a longer one. Times are `...Ms`, milliseconds
 since 1970 (UTC). `id` of a system, load or fault is `KIND/NAMESPACE/NAME`, of a run its uid.
@@ -56,7 +56,7 @@ def always(default: T) -> T:
 
 
 class _Document(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """What all of them have in common."""
+    """The base class of these documents."""
 
 
 class Member(_Document, frozen=True):
@@ -71,9 +71,9 @@ class Member(_Document, frozen=True):
     """In the system's own words; None where it has no roles, or nothing is known."""
     term: int | None = None
     leader: str | None = None
-    """Whom it follows: itself, if it takes itself for the leader. One that was cut off may be wrong."""
+    """The leader according to this member, which may be itself. One that was cut off may be wrong."""
     place: str | None = None
-    """What it is for in its system, where members differ for good: `client`, `guard`, `acceptor`."""
+    """The member's fixed role, if its system has any: `client`, `guard`, `acceptor`."""
     part: str | None = None
     """Which of the things that a system has side by side it belongs to."""
     version: str | None = None
@@ -89,7 +89,7 @@ class System(_Document, frozen=True, tag="system", tag_field="type"):
     name: str
     ready: bool = False
     leader: str | None = None
-    """Who leads by the latest term and what most say; None while nobody does."""
+    """The leader by the latest term and most members' reports; None while there is none."""
     term: int | None = None
     """The latest that any member knows."""
     members: tuple[Member, ...] = ()
@@ -147,11 +147,11 @@ class Fault(_Document, frozen=True, tag="fault", tag_field="type"):
     system: str | None = None
     """The id of the system that it is aimed at."""
     members: tuple[str, ...] = ()
-    """Whom it touches; of a cut, who is on the cut-off side."""
+    """The affected members; for a partition, those on the isolated side."""
     makes: str | None = None
-    """What it makes of these members: `paused`, `killed`, `clock shifted`. None where it is about edges."""
+    """The effect on these members: `paused`, `killed`, `clock shifted`. None where it is about edges."""
     edges: tuple[Edge, ...] = ()
-    """Who does not hear whom because of it, by direction."""
+    """The directed links that the fault cuts."""
     began_ms: int | None = None
     observed_ms: int | None = None
     """Since when it was measured to be so."""
@@ -176,7 +176,7 @@ class PhaseSpan(_Document, frozen=True):
 
 
 class CheckResult(_Document, frozen=True):
-    """What the judge found, a line for each promise."""
+    """The judge's result for one check."""
 
     name: str
     result: Literal["pass", "fail", "unknown"]
@@ -198,14 +198,14 @@ class Run(_Document, frozen=True, tag="run", tag_field="type"):
     expected_ms: int = 0
     """How long it takes if nothing goes wrong."""
     expects: tuple[str, ...] = ()
-    """What must hold for a Pass, in the words of its manifest."""
+    """The conditions for a Pass, as named in the manifest."""
     meanings: dict[str, str] = {}
-    """What each of `expects` and `checks` asks, in a sentence for people."""
+    """A sentence that explains each of `expects` and `checks`."""
     verdict: Verdict | None = None
     reasons: tuple[str, ...] = ()
     checks: tuple[CheckResult, ...] = ()
     story: tuple[str, ...] = ()
-    """What happened, in sentences."""
+    """The run's narrative, in sentences."""
     systems: tuple[str, ...] = ()
     """Ids."""
     files: dict[str, int] = {}
@@ -215,7 +215,7 @@ class Run(_Document, frozen=True, tag="run", tag_field="type"):
 
 
 class NodeLoad(_Document, frozen=True):
-    """What one node bears."""
+    """One node's load."""
 
     name: str
     per_second: float = 0.0
@@ -263,7 +263,7 @@ class HotKey(_Document, frozen=True):
 
     key: str
     share: float
-    """Of all operations, 0 to 1."""
+    """A share of all operations, 0 to 1."""
 
 
 class Spread(_Document, frozen=True, tag="spread", tag_field="type"):
@@ -292,7 +292,7 @@ class Hold(_Document, frozen=True):
 
 
 class Holds(_Document, frozen=True, tag="holds", tag_field="type"):
-    """Who holds which lock of a system: live, a sample several times a second. See also `Clash`."""
+    """The holders of a system's locks; live, sampled several times a second. See also `Clash`."""
 
     at_ms: int
     id: str
@@ -310,7 +310,7 @@ class Clash(_Document, frozen=True):
 
 
 class Slice(_Document, frozen=True):
-    """What became of a load's operations in one tick, by when they were answered."""
+    """The outcomes of a load's operations in one tick, by reply time."""
 
     ok: int = 0
     fail: int = 0
@@ -319,7 +319,8 @@ class Slice(_Document, frozen=True):
     """Errors that are not: it may have happened."""
     p50_ms: float | None = None
     p99_ms: float | None = None
-    """Of what was answered well. Live they are those of the last second, in a replay of this tick alone."""
+    """The 99th percentile of successful operations. Live they are those of the last second, in a replay of
+    this tick alone."""
 
 
 class LogEnds(_Document, frozen=True):
@@ -421,11 +422,11 @@ class Deed(_Document, frozen=True):
     title: str
     """On the button."""
     on: Literal["lab", "scenario", "member", "edge", "key"]
-    """What it is done to: what `Order` has to name. `key`: a member, and a key that it is asked for."""
+    """The kind of target, which `Order` has to name. `key`: a member, and a key that it is asked for."""
     choices: tuple[str, ...] = ()
-    """Of `scenario`: the library's, by name."""
+    """For `scenario`: the library's, by name."""
     about: dict[str, str] = {}
-    """What happens in each of them, in a sentence."""
+    """A one-sentence description of each choice."""
 
 
 class Deeds(_Document, frozen=True):
@@ -445,7 +446,7 @@ class Order(_Document, frozen=True, forbid_unknown_fields=True):
     member: str | None = None
     source: str | None = None
     target: str | None = None
-    """Of an edge: `target` is not to hear `source` any more."""
+    """For an edge: `target` is not to hear `source` any more."""
     key: str | None = None
     value: str | None = None
     """To write."""
@@ -460,26 +461,26 @@ class Order(_Document, frozen=True, forbid_unknown_fields=True):
 
 
 class Answer(_Document, frozen=True):
-    """What became of one key at one member."""
+    """The result for one key at one member."""
 
     value: str | None = None
     """None where there is no such key."""
     error: str = ""
     """Why there is no value, in the store's words or ours."""
     member: str | None = None
-    """Who answered: stores pass on what another member has to decide."""
+    """The member that answered, since stores forward requests."""
     term: int | None = None
     took_ms: float = 0.0
 
 
 class Done(_Document, frozen=True):
-    """What `POST v1/lab/deeds` answers."""
+    """The reply to `POST v1/lab/deeds`."""
 
     yaml: str
     """The same for `kubectl`: manifests to apply, or a command in a comment."""
     ids: tuple[str, ...] = ()
-    """Of what was made or ended, as `Fault.id`; of a run its uid."""
+    """The `Fault.id` of each fault created or ended, or a run's uid."""
     command: str = ""
-    """What one would type in a terminal instead, where that is no manifest."""
+    """The equivalent terminal command, if there is no manifest."""
     answer: Answer | None = None
-    """Of deeds on a key."""
+    """The result of an action on a key."""

@@ -1,4 +1,4 @@
-"""What proves that a run broke a promise, for the lab's page and for reports.
+"""Evidence that a run violated an invariant, for the lab's page and for reports.
 
 Names and times are as in `contract/observatory.py`.
 """
@@ -9,7 +9,7 @@ from faultlab.contract.observatory import Mark
 
 
 class _Document(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """What all of them have in common."""
+    """The base class of these documents."""
 
 
 class Guilty(_Document, frozen=True):
@@ -21,18 +21,18 @@ class Guilty(_Document, frozen=True):
     """In words: `wrote 5`, `read 3`."""
     client: str
     from_ms: float
-    """As all times, but with the fractions that it takes to tell operations apart."""
+    """The start time, with fractions of a millisecond to tell operations apart."""
     to_ms: float | None = None
     """None where no answer came: it may have taken effect at any later time, or never."""
     changes: bool = False
     """It may have changed something; others only read."""
     member: str | None = None
-    """Who answered."""
+    """The member that answered."""
     term: int | None = None
 
 
 class Held(_Document, frozen=True):
-    """What the key may have held from `fromMs` to `toMs`, by all that had been answered until then."""
+    """The values that the key may have held from `fromMs` to `toMs`, given all replies until then."""
 
     from_ms: float
     to_ms: float
@@ -55,7 +55,7 @@ class Proof(_Document, frozen=True):
     others: int = 0
     """How many more operations are as guilty as these."""
     events: tuple[Mark, ...] = ()
-    """Of members that contradict each other."""
+    """Events of members that contradict each other."""
     holds: bool = False
     """`operations` are holds of a lock: each lasts for the whole of its time."""
 

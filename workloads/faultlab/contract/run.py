@@ -1,4 +1,4 @@
-"""What a scenario's run shows while it goes on and leaves behind: events, the live view, the verdict.
+"""The documents of a scenario's run: events, the live view and the verdict.
 
 `events.ndjson` holds one `RunEvent` a line; the operator serves a `LiveView`; `verdict.json` is a
 `VerdictDocument`.
@@ -68,7 +68,7 @@ class MemberView(msgspec.Struct, frozen=True, rename="camel"):
     reachable: bool
     """Whether the member answered when it was last asked."""
     status: MemberStatus | None = None
-    """As it was last known."""
+    """The last known status."""
 
 
 def who_leads(views: Mapping[str, MemberView]) -> str | None:
@@ -95,12 +95,12 @@ class LiveView(msgspec.Struct, frozen=True, rename="camel"):
     phases: tuple[PhaseRecord, ...]
     elapsed_ms: int
     expected_ms: int
-    """What the whole run will take if nothing goes wrong; for a progress bar."""
+    """The expected duration of the whole run, for a progress bar."""
     members: tuple[MemberView, ...]
     cut_edges: tuple[CutEdge, ...]
     load: LoadStatus | None
     events: tuple[RunEvent, ...]
-    """Those with an id greater than `after`, at most 500, oldest first."""
+    """The events with an id greater than `after`, at most 500, oldest first."""
     verdict: Verdict | None = None
     reasons: tuple[str, ...] = ()
     artifacts: tuple[str, ...] = ()
@@ -128,7 +128,7 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     """Empty for faults that cut no network."""
     message: str = ""
     does: str = ""
-    """What was chosen, as in "cuts demo-0 | demo-1,demo-2 (isolate)"."""
+    """The chosen effect, as in "cuts demo-0 | demo-1,demo-2 (isolate)"."""
     began_at: str | None = None
     """The earliest moment at which it can have acted on anybody; `injected_at` is when all agents had
     confirmed it. None in simulations and in runs of earlier releases."""
@@ -137,7 +137,7 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     when: str = ""
     """`beforeWrite` if the fault waited until its target was about to write."""
     action: str = ""
-    """Of a ProcessFault: `pause` or `kill`."""
+    """For a ProcessFault: `pause` or `kill`."""
     restarts: dict[str, int] = {}
     """By pod: container restarts during the fault, other than those that the fault asked for."""
 
@@ -154,7 +154,7 @@ class CheckRecord(msgspec.Struct, frozen=True, rename="camel"):
     time_ms: float
     message: str = ""
     evidence: Any = None
-    """What proves a `fail`: the guilty operations or events, in full."""
+    """The evidence for a `fail`: the offending operations or events, in full."""
 
 
 class PartRecord(msgspec.Struct, frozen=True, rename="camel"):
@@ -163,7 +163,7 @@ class PartRecord(msgspec.Struct, frozen=True, rename="camel"):
     name: str
     expected: str
     why: str
-    """What makes it so, in a clause."""
+    """The reason, as a clause."""
     happened: str
 
 
@@ -172,7 +172,7 @@ class HeatRow(msgspec.Struct, frozen=True, rename="camel"):
 
     name: str
     group: str
-    """What it is one of, in the plural; rows of a group follow each other."""
+    """The row's group, as a plural noun; rows of a group are adjacent."""
     values: tuple[float | None, ...]
     """One for each column; None where nothing is known."""
 
@@ -205,17 +205,17 @@ class HeatMap(msgspec.Struct, frozen=True, rename="camel"):
 
     @property
     def greatest(self) -> float:
-        """Of all values."""
+        """Returns the largest of all values."""
         return max((value for row in self.rows for value in row.values if value is not None), default=0.0)
 
 
 class TableRecord(msgspec.Struct, frozen=True, rename="camel"):
-    """What a system has measured itself, in rows for people."""
+    """A human-readable table of a system's own measurements."""
 
     title: str
     heads: tuple[str, ...]
     rows: tuple[tuple[str, ...], ...]
-    """As many cells each as there are heads; the first says what the row is about."""
+    """Each row has one cell per head; the first names its subject."""
 
 
 class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
@@ -243,30 +243,30 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
     settings: Any = None
     """The scenario's spec as it ran."""
     story: tuple[str, ...] = ()
-    """What happened, in sentences for somebody who does not know the system."""
+    """The run's narrative, for a reader who does not know the system."""
     notes: tuple[str, ...] = ()
-    """What is to be known of the run's numbers whatever the verdict: that the machine was too slow for the
-    load that was wanted. The story begins with them."""
+    """Caveats about the numbers, whatever the verdict: that the machine was too slow for the load. The story
+    begins with them."""
     lost_writes: int = 0
     """Acknowledged, and not there in the end, as far as the history proves it."""
     parts: tuple[PartRecord, ...] = ()
-    """What was compared in this run, where something was."""
+    """The parts that this run compared, if any."""
     not_stated: dict[str, str] = {}
     """Why a measure has no number, by its name."""
     served: float | None = None
     """Which part of the load was answered, where the system refused some of it for want of capacity."""
     heat_maps: tuple[HeatMap, ...] = ()
-    """What the run's systems have to show."""
+    """The heat maps of the run's systems."""
     tables: tuple[TableRecord, ...] = ()
     """The same in numbers."""
     headline: tuple[str, ...] = ()
     """The two sentences to read first: what was done, and what came of it. Empty in earlier releases."""
     leader_title: str = "leader"
-    """What `leader_before` and `leader_after` are: `directory leader` in a ShardedStore."""
+    """The title of `leader_before` and `leader_after`: `directory leader` in a ShardedStore."""
 
 
 class Headline(msgspec.Struct, frozen=True, rename="camel"):
-    """What people ask of a finished run first; None where it was not measured."""
+    """The key figures of a finished run; None where not measured."""
 
     failover_ms: float | None = None
     unavailability_ms: float | None = None

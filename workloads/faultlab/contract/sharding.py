@@ -43,15 +43,15 @@ class Partitioning(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_f
 
     type: PartitioningType = "hash"
     split_points: tuple[str, ...] = ()
-    """Of `range`: where shards end. Fewer than shards need: the rest is guessed from the alphabet."""
+    """For `range`: where shards end. Fewer than shards need: the rest is guessed from the alphabet."""
     virtual_nodes: int = 64
-    """Of `consistentHash`: points on the ring for each shard."""
+    """For `consistentHash`: points on the ring for each shard."""
     hash_function: HashFunction = "crc16"
-    """Of all but `range`."""
+    """Applies to all but `range`."""
 
 
 class Mitigation(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """What is done about hot spots."""
+    """The settings for hot-spot mitigation."""
 
     mode: MitigatorMode = "off"
     """`observe`: says what it would do."""
@@ -80,7 +80,7 @@ class NodeSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_f
 
 
 class StoreSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """What may change while the store runs; also the body of `POST /settings`."""
+    """The settings that may change while the store runs; also the body of `POST /settings`."""
 
     nodes: tuple[NodeSettings, ...]
     """All that shall be there. One that is left out gives away all that it has, and is then forgotten."""
@@ -90,13 +90,13 @@ class StoreSettings(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_
 
 
 class SettingsReply(msgspec.Struct, frozen=True, rename="camel"):
-    """What `POST /settings` answers: 200 once it is reached, 202 until then, 409 at who does not lead."""
+    """The reply to `POST /settings`: 200 once they are reached, 202 until then, 409 from a non-leader."""
 
     reached: bool
     waiting_for: str | None = None
     """In words."""
     leader: str | None = None
-    """Whom to ask, on 409."""
+    """On 409, the node to ask."""
 
 
 class ShardsConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
@@ -104,13 +104,13 @@ class ShardsConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_f
 
     cluster: str
     settings: StoreSettings
-    """What the store begins with; a node that joins finds here whom to ask."""
+    """The initial settings; a joining node finds its first peers here."""
     directory: tuple[str, ...]
     """The names of the nodes that keep the map, an odd number; they can never leave."""
     partitioning: Partitioning = Partitioning()
     shards: int = 16
     replicas: int = 3
-    """Of each shard."""
+    """The number of copies of each shard."""
     election_timeout_ms: int = 1000
     heartbeat_interval_ms: int = 200
     data_dir: str = "/data"
@@ -127,7 +127,7 @@ class KeyLoad(msgspec.Struct, frozen=True, rename="camel"):
 
     key: str
     share: float
-    """Of all operations of the store."""
+    """A share of all operations of the store."""
 
 
 class ShardStatus(msgspec.Struct, frozen=True, rename="camel"):
@@ -141,7 +141,7 @@ class ShardStatus(msgspec.Struct, frozen=True, rename="camel"):
     operations_per_second: float = 0.0
     keys: int = 0
     bytes_per_second: float = 0.0
-    """Of keys and values that are written or read."""
+    """The bytes of keys and values that are written or read."""
     cpu: float = 0.0
     """The share of a core that its operations take, by estimate."""
 
@@ -174,7 +174,7 @@ class MoveStatus(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class DecisionStatus(msgspec.Struct, frozen=True, rename="camel"):
-    """What the mitigator did, or would have done."""
+    """A decision that the mitigator carried out, or would have."""
 
     at: str
     """RFC 3339, UTC."""
@@ -205,7 +205,7 @@ class ShardsStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
 
 
 class LoadPicture(msgspec.Struct, frozen=True, rename="camel"):
-    """What a second's load was, operations a second each."""
+    """One second's load, in operations a second."""
 
     nodes: dict[str, float]
     shards: dict[str, float]
@@ -229,13 +229,13 @@ class MoveOrder(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fiel
     do: Literal["move", "split", "merge", "cancel"]
     shard: int = 0
     to: tuple[str, ...] = ()
-    """Of `move`: nodes, the first to lead. Of those that are not named as many stay as are needed."""
+    """For `move`: nodes, the first to lead. Of those that are not named as many stay as are needed."""
     at: str | None = None
-    """Of `split`: a key; None: in the middle of the shard's load, or of what it owns."""
+    """For `split`: a key; None: in the middle of the shard's load, or of what it owns."""
     into: int = 0
-    """Of `merge`: the shard that goes on."""
+    """For `merge`: the shard that goes on."""
     move: int = 0
-    """Of `cancel`."""
+    """Applies to `cancel`."""
 
 
 class MoveReply(msgspec.Struct, frozen=True, rename="camel"):

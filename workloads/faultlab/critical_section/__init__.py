@@ -1,1 +1,1 @@
-"""What the locks of a comparison are to protect, and who sees when they do not."""
+"""The critical section that the compared locks protect, and the guard that detects violations."""

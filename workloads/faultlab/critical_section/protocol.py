@@ -72,14 +72,14 @@ class Register:
 
 
 class Section:
-    """What one lock protects."""
+    """The state that one lock protects."""
 
     def __init__(self) -> None:
         self.holds: dict[str, Hold] = {}
         self.inside: dict[str, Hold] = {}
-        """Those that have not left."""
+        """The holds that have not left."""
         self.overlaps: dict[str, list[str]] = {}
-        """Those still going on: for each hold that entered second, the holds that it met."""
+        """The ongoing overlaps: for each hold that entered second, the holds that it met."""
         self.entered = 0
         self.highest_token = 0
         self.open = Register()
@@ -146,7 +146,7 @@ class Guard(Part[Nothing]):
 
     @property
     def numbers(self) -> dict[str, tuple[str, str, dict[str, int]]]:
-        """For `/metrics`, as `runtime.metrics` has counters by a label."""
+        """Returns labelled counters for `/metrics`, in the format of `runtime.metrics`."""
         counts = self._counts()
         return {
             "lock_overlaps": (

@@ -35,7 +35,7 @@ PAUSE_S: Final = 0.05
 
 
 class Client:
-    """In a thread of its own, with connections of its own."""
+    """A lock client with its own thread and connections."""
 
     def __init__(
         self,
@@ -48,7 +48,7 @@ class Client:
     ) -> None:
         self.number = number
         self.hold: Hold | None = None
-        """What it holds now."""
+        """The current hold."""
         self._config = config
         self._lease_s = config.lease_ms / 1000
         # Who gives up loses its place in the queue: each waits for as long as all take in turn, twice over.
@@ -86,7 +86,7 @@ class Client:
         self._news.close()
 
     def _read(self) -> None:
-        """What is left in the end of all that was written."""
+        """Reads the final result of all writes."""
         attempt = self._recorder.begin(self.number, CONTENTS)
         (answer,) = self._guard.ask("CONTENTS", self._config.backend)
         if isinstance(answer, bytes):
@@ -95,7 +95,7 @@ class Client:
             attempt.end("fail", error=str(answer))
 
     def _warm_up(self, locker: Locker) -> None:
-        """With a lock that nobody else wants, so that the first step does not measure how one connects."""
+        """Takes an uncontended lock, so that the first step does not measure connection setup."""
         with suppress(LockError):
             locker.release(locker.acquire(f"{self._config.name}/{self.number}", self._lease_s, WAIT_S))
         self._recorder.is_ready()
@@ -118,8 +118,9 @@ class Client:
         return hold
 
     def _await(self, locker: Locker, wait_s: float) -> Hold:
-        """As `Locker.acquire`. How often it woke up meanwhile, only to see whether it is its turn, is an
-        operation of its own, as long as the wait: whatever became of it, the servers had the work."""
+        """Waits for the lock, like `Locker.acquire`. How often it woke up meanwhile, only to see whether it
+        is its turn, is an operation of its own, as long as the wait: whatever became of it, the servers had
+        the work."""
         began, looks = time.monotonic(), locker.looks
         try:
             return locker.acquire(self._config.backend, self._lease_s, wait_s)
@@ -130,11 +131,11 @@ class Client:
 
     @property
     def _name(self) -> str:
-        """Of the present hold; no other client of the comparison has had it."""
+        """Returns the name of the current hold, unique within the comparison."""
         return f"{self._config.name}/{self.number}-{self._holds}"
 
     def _work(self, locker: Locker, hold: Hold) -> None:
-        """In the critical section."""
+        """Runs the critical section."""
         self.hold = hold
         over = threading.Event()
         token = "" if hold.token is None else str(hold.token)
@@ -202,7 +203,7 @@ class Client:
         return int((hold.valid_until + self._ahead_s) * 1000)
 
     def _extended(self, hold: Hold) -> None:
-        """From the thread that extends, so by a connection of its own."""
+        """Reports a renewal; runs in the renewing thread, and so uses its own connection."""
         if self._ahead_s is not None:
             self._news.ask("EXTEND", self._config.backend, self._name, self._until_ms(hold))
 

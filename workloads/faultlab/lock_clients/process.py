@@ -10,6 +10,8 @@ import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
+import msgspec
+
 from faultlab import __version__
 from faultlab.contract.addresses import listen_host
 from faultlab.contract.load import LoadStatus
@@ -23,6 +25,7 @@ from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.errors import ConfigError, ListenError
 from faultlab.runtime.events import EventRing
 
+# aiohttp is imported where it is used, to save start-up time.
 if TYPE_CHECKING:
     from aiohttp import web
 
@@ -100,7 +103,7 @@ class Lockers:
             await self._admin.stop()
 
     def status(self) -> LockersStatus:
-        """As `Observed.status`."""
+        """Returns the document served at `/status`."""
         config, recorder = self._config, self._recorder
         held = [(client.number, client.hold) for client in self._clients]
         return LockersStatus(
@@ -121,11 +124,11 @@ class Lockers:
         )
 
     def not_ready(self) -> str | None:
-        """As `Observed.not_ready`."""
+        """Returns why the process is not ready, or None if it is."""
         return None if any(thread.is_alive() for thread in self._threads) else "no client is at work"
 
     async def metrics(self) -> bytes:
-        """As `Observed.metrics`."""
+        """Renders the Prometheus metrics."""
         metrics = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.metrics")
         recorder = self._recorder
         counters = {
@@ -139,7 +142,7 @@ class Lockers:
         return rendered
 
     async def _serve_history(self) -> None:
-        """What a load pod serves, so that a run collects this history in the same way."""
+        """Serves the routes of a load pod, so that a run collects this history in the same way."""
         from aiohttp import web
 
         app = web.Application()
@@ -154,7 +157,6 @@ class Lockers:
             raise ListenError(f"cannot listen on port {self._ports[1]}: {error.strerror}") from error
 
     async def _load_status(self, _request: "web.Request") -> "web.Response":
-        import msgspec
         from aiohttp import web
 
         return web.Response(body=msgspec.json.encode(self.load_status()), content_type="application/json")
@@ -172,7 +174,7 @@ class Lockers:
         return web.Response(body=b"".join(lines), content_type="application/x-ndjson")
 
     def load_status(self) -> LoadStatus:
-        """As a load pod tells of itself."""
+        """Returns the status in the format of a load pod."""
         recorder, totals = self._recorder, self._recorder.totals
         at_work = any(thread.is_alive() for thread in self._threads)
         phase = ("finishing" if at_work else "finished") if self._stopping.is_set() else "running"

@@ -21,7 +21,8 @@ ACQUISITIONS: Final = 1000
 
 
 class Recorder:
-    """For all threads of the process. The history's time is 0 at `start_ns` of CLOCK_MONOTONIC."""
+    """Records the history and statistics of all threads of the process. The history's time is 0 at `start_ns`
+    of CLOCK_MONOTONIC."""
 
     def __init__(self, backend: str, member: str, start_ns: int) -> None:
         self.start_ns = start_ns
@@ -91,7 +92,7 @@ class Recorder:
         return [encode_event(event) + b"\n" for event in events]
 
     def window(self) -> LoadWindow:
-        """What ended in the last second."""
+        """Summarises the operations that ended in the last second."""
         with self._lock:
             since_ns = time.monotonic_ns() - 1_000_000_000
             ended = [outcome for at_ns, outcome in self.recent if at_ns >= since_ns]
@@ -100,7 +101,7 @@ class Recorder:
         return LoadWindow(len(ended), 0.0, counts["ok"], counts["fail"], counts["info"], p50, p99)
 
     def percentile_ms(self, fraction: float) -> float | None:
-        """Of the last acquisitions."""
+        """Returns a percentile of the recent acquisition times."""
         values = sorted(self.acquired_ms)
         return round(values[min(int(len(values) * fraction), len(values) - 1)], 3) if values else None
 
@@ -123,7 +124,7 @@ class Recorder:
 
 
 def _place(f: str) -> str:
-    """What a client does at the same time as something else is told as another process'."""
+    """Returns the lane of an operation; concurrent lanes of a client are recorded as separate processes."""
     return "lock" if f in OF_LOCKS else f if f == LOST else "guard"
 
 
@@ -139,7 +140,7 @@ class Attempt:
     def end(
         self, outcome: EventType, value: Any = None, at: float | None = None, error: str | None = None
     ) -> None:
-        """What became of it, now or at a moment that is over."""
+        """Records the outcome, now or at an earlier time."""
         self._recorder.end(self, outcome, value, _ns(at), error)
 
 

@@ -12,7 +12,7 @@ from faultlab.contract.locks import ARRIVING, LEAVING
 
 
 class TimeSlots(NamedTuple):
-    """Of one lock."""
+    """The time slots in which one lock's clients run."""
 
     steps: tuple[int, ...]
     """So many clients, one step after the other."""

@@ -1,4 +1,7 @@
-"""The table of backends, and the URLs that name them: `redlock://a:6379,b:6379,c:6379?restarts=delayed`."""
+"""The table of backends, and the URLs that name them: `redlock://a:6379,b:6379,c:6379?restarts=delayed`.
+
+Each backend is imported on use: that saves start-up time, and only its own library has to be installed.
+"""
 
 import re
 import sys
@@ -21,7 +24,7 @@ class Backend(NamedTuple):
     patience: float = 0.1
     """For how much of a lease one answer is waited for, and a second at most."""
     options: Mapping[str, str] = {}
-    """What may follow the addresses after a `?`, and the name by which `make` has it."""
+    """Maps the URL's query options to the parameters of `make`."""
     has_databases: bool = False
     """Whether `make` takes `databases`: for each address, the number that follows it as in `HOST/2`."""
 

@@ -1,4 +1,4 @@
-"""What a distributed lock is, whoever keeps it.
+"""The interface of a distributed lock, independent of its backend.
 
 A lock is a lease: it ends by itself when its time is over, or a holder that died would keep it for ever. So a
 holder that was paused may come back after its time, believe that it still holds the lock, and write. Only a

@@ -39,7 +39,7 @@ ResultT = TypeVar("ResultT")
 
 
 class Lease(NamedTuple):
-    """As it was granted."""
+    """A lease that etcd has granted."""
 
     id: int
     ttl_s: int
@@ -48,13 +48,13 @@ class Lease(NamedTuple):
 
 
 class Place(NamedTuple):
-    """In the queue of a lock."""
+    """A position in a lock's queue."""
 
     key: bytes
     revision: int
     """At which the key was made."""
     first: int
-    """Of the key that was made first: its owner holds the lock."""
+    """The revision of the key that was made first: its owner holds the lock."""
     valid_until: float
     """The lease's end, as `Hold` has it."""
 
@@ -83,14 +83,15 @@ class EtcdLock:
         self._unanswered = 0
         """Requests so far; of each it is unknown whether it was carried out, or will be."""
         self._last: Lease | None = None
-        """Of the last hold."""
+        """The lease of the last hold."""
         self._spare: Lease | None = None
         """The same, once the hold was given back: it has no key, and will have none."""
         self._left: int | None = None
         """A lease that is to be revoked, or its key would stand in the queue until it is over."""
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
-        """As `Locker.acquire`. The lease is kept alive while its owner waits in the queue."""
+        """Acquires the lock; see `Locker.acquire` for arguments and errors. The lease is kept alive while its
+        owner waits in the queue."""
         began, ttl_s, unanswered = time.monotonic(), _ttl(lease_s), self._unanswered
         deadline = math.inf if wait_s is None else began + wait_s
         lease: Lease | None = None
@@ -123,7 +124,7 @@ class EtcdLock:
                 return hold
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
-        """As `Locker.extend`; an etcd lease has the length that it was granted for."""
+        """Renews the lease; an etcd lease keeps the length that it was granted with."""
         key = _key(hold.name, int(hold.secret, 16))
 
         def both(client: EtcdClient) -> tuple[float, int, Any]:
@@ -140,7 +141,7 @@ class EtcdLock:
         return hold._replace(valid_until=began + min(ttl_s, _ttl(lease_s)))
 
     def release(self, hold: Hold) -> None:
-        """As `Locker.release`."""
+        """Releases the lock."""
         lease, rpc, unanswered = int(hold.secret, 16), self._rpc, self._unanswered
         key = _key(hold.name, lease)
         mine = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=hold.token)
@@ -160,7 +161,7 @@ class EtcdLock:
                 self._leave(self._last)
 
     def close(self) -> None:
-        """As `Locker.close`."""
+        """Closes the connections."""
         if self._client is not None:
             self._client.close()
             self._client = None
@@ -228,7 +229,7 @@ class EtcdLock:
         return self._rpc.RequestOp(request_range=self._rpc.RangeRequest(**what))
 
     def _leave(self, lease: Lease | None) -> None:
-        """With its lease the key goes: now, before the next acquisition, or once the lease is over."""
+        """Removes the key with its lease: now, before the next acquisition, or when the lease expires."""
         if lease is not None:
             self._left = lease.id
             with suppress(LockError):
@@ -263,7 +264,7 @@ class EtcdLock:
         return self._ask_one(question)
 
     def _ask_one(self, question: Callable[[EtcdClient], ResultT]) -> ResultT:
-        """As `_ask`, of the first endpoint, which becomes the last if it does not answer."""
+        """Asks only the first endpoint, and moves it to the end if it does not answer."""
         (host, port), began = self._endpoints[0], time.monotonic()
         try:
             if self._client is None:

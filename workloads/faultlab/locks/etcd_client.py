@@ -1,4 +1,4 @@
-"""What a lock asks of etcd, over one connection: transactions, leases, and word that a key has changed.
+"""The etcd calls that a lock needs, over one connection: transactions, leases and watches.
 
 The messages are aetcd's, whose own client is for asyncio; the channel under them is gRPC's plain one, which
 answers a thread sooner. Whatever goes wrong is a `RpcError` or a TimeoutError.
@@ -15,11 +15,11 @@ from typing import Any, Final
 from faultlab.locks.contract import LockError
 
 CLOSE_S: Final = 0.05
-"""As the two ends of a connection have it, a deadline passes at so different times at most."""
+"""The largest difference between the times at which a connection's two ends see a deadline pass."""
 
 
 class EtcdClient:
-    """For one thread at a time."""
+    """A connection to etcd, for one thread at a time."""
 
     def __init__(
         self, host: str, port: int, timeout_s: float, user: str | None = None, password: str | None = None

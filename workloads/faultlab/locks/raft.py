@@ -73,8 +73,9 @@ class RaftLock:
         ]
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
-        """As `Locker.acquire`. However short the wait, it tries every member before it raises Unsure, and
-        clears expired places from the queue before it raises Busy."""
+        """Acquires the lock; see `Locker.acquire` for arguments and errors. However short the wait, it tries
+        every member before it raises Unsure, and clears expired places from the queue before it raises
+        Busy."""
         answered = time.monotonic()
         deadline = math.inf if wait_s is None else answered + wait_s
         place = _Place(name, lease_s, self._turn_s)
@@ -109,7 +110,7 @@ class RaftLock:
                     self._leave(name, place.secret)
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
-        """As `Locker.extend`."""
+        """Renews the lease; see `Locker.extend` for errors."""
         began = time.monotonic()
         (there,) = self._ask(("PEXPIRE", _key(hold.name, hold.secret), _ms(lease_s)))
         if not there:
@@ -117,7 +118,7 @@ class RaftLock:
         return hold._replace(valid_until=began + lease_s)
 
     def release(self, hold: Hold) -> None:
-        """As `Locker.release`."""
+        """Releases the lock."""
         for attempt in range(len(self._members)):
             try:
                 removed = self._leave(hold.name, hold.secret)
@@ -131,7 +132,7 @@ class RaftLock:
                 raise Lost(_OVER.format(hold.name))
 
     def close(self) -> None:
-        """As `Locker.close`."""
+        """Closes the connections."""
         for member in self._members:
             member.close()
 
@@ -222,7 +223,7 @@ class _NotAQueue(LockError):
 
 
 class _Place:
-    """In the queue of one lock."""
+    """A position in a lock's queue."""
 
     def __init__(self, name: str, lease_s: float, turn_s: float) -> None:
         self.name = name
@@ -232,9 +233,9 @@ class _Place:
         self.secret = ""
         """Empty where there is no place."""
         self.ahead: list[str] = []
-        """Who came before and was there at the last look."""
+        """The earlier waiters that were present at the last poll."""
         self.gone: list[str] = []
-        """Those of them whose time is over, and whose places are still there."""
+        """The expired waiters whose queue entries still exist."""
         self.blocked = False
         """Whether the last look found somebody ahead whose lease had not expired."""
         self.renew_at = 0.0
@@ -244,8 +245,8 @@ class _Place:
         """When some of them were last found to be gone."""
 
     def marks(self) -> list[int]:
-        """Whom to ask after, the next one ahead first, then halfway to the front each time: how many of them
-        are there tells how far the queue has come, however long it is."""
+        """Returns the waiters to poll: the next one ahead, then halfway to the front each time. The number
+        that remain shows the queue's progress, however long it is."""
         marks = [len(self.ahead) - 1]
         while marks[-1]:
             marks.append(marks[-1] // 2)
@@ -282,7 +283,7 @@ def _answer(connection: Any) -> Any:
 
 
 def _key(name: str, secret: str) -> str:
-    """What stands behind a place in the queue."""
+    """Returns the key that backs a position in the queue."""
     return f"{name}:{secret}"
 
 

@@ -35,7 +35,7 @@ COUNTED: Final = (
     "if redis.call('set',KEYS[1],ARGV[1],'NX','PX',ARGV[2]) then return redis.call('incr',KEYS[2]) end"
 )
 COUNTER: Final = ":token"
-"""Of the counter's key, behind the lock's name."""
+"""The suffix that makes the counter's key from the lock's name."""
 IS_LOCK: Final = (
     "local ttl=redis.call('pttl',KEYS[1]) "
     "if ttl==-2 or ttl>=0 and redis.call('type',KEYS[1]).ok=='string' then return 1 else return 0 end"
@@ -65,7 +65,7 @@ class Redlock:
         delayed_restart: bool = False,
         choose: Callable[[float, float], float] = random.uniform,
     ) -> None:
-        """For `delayed_restart` the servers are to be greeted with UPTIME."""
+        """`delayed_restart` requires that the servers are greeted with UPTIME."""
         self._servers = servers
         self._quorum = len(servers) // 2 + 1
         self._count = count
@@ -77,7 +77,7 @@ class Redlock:
         self._up_since = [0.0] * len(servers)
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
-        """As `Locker.acquire`."""
+        """Acquires the lock; see `Locker.acquire` for arguments and errors."""
         answered = diagnosed = time.monotonic()
         deadline = math.inf if wait_s is None else answered + wait_s
         while True:
@@ -99,7 +99,7 @@ class Redlock:
             time.sleep(pause_s)
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
-        """As `Locker.extend`."""
+        """Renews the lease; see `Locker.extend` for errors."""
         began = time.monotonic()
         self._if_mine(hold, EXTEND, _ms(lease_s))
         valid_until = began + _validity_s(lease_s)
@@ -108,11 +108,11 @@ class Redlock:
         return hold._replace(valid_until=valid_until)
 
     def release(self, hold: Hold) -> None:
-        """As `Locker.release`."""
+        """Releases the lock."""
         self._if_mine(hold, RELEASE)
 
     def close(self) -> None:
-        """As `Locker.close`."""
+        """Closes the connections."""
         self._servers.close()
 
     def __enter__(self) -> Self:
@@ -224,7 +224,7 @@ def _unknown(answers: Sequence[Any]) -> list[Any]:
 
 
 def _validity_s(lease_s: float) -> float:
-    """For how long the holder may rely on a lease, from the moment before the servers were asked."""
+    """Returns how long the holder may rely on a lease, counted from before the servers were asked."""
     return lease_s * (1 - DRIFT) - DRIFT_S
 
 

@@ -64,7 +64,7 @@ class Servers:
 
     @property
     def greetings(self) -> list[Any]:
-        """What each server answered to the greeting when it was connected; None before."""
+        """Returns each server's reply to the greeting; None before it is connected."""
         return [line.greeted for line in self._lines]
 
     def ask(self, *command: str | int, quorum: int = 0) -> list[Any]:
@@ -119,7 +119,7 @@ class Servers:
         self.close()
 
     def _with_news(self, wait_s: float) -> list["_Line"]:
-        """Those that have something to say, once one has."""
+        """Waits until a connection is ready, and returns all that are."""
         ready = dict(self._poll.poll(wait_s * 1000))
         return [line for line in self._lines if line.number in ready]
 
@@ -138,7 +138,7 @@ NOT_AWAITED: Final = NoAnswer("was not waited for")
 
 
 class _Line:
-    """To one server."""
+    """The connection to one server."""
 
     def __init__(
         self,
@@ -149,7 +149,7 @@ class _Line:
         poll: "select.poll",
     ) -> None:
         self.number = -1
-        """Of the socket; -1 while there is none."""
+        """The descriptor of the socket; -1 while there is none."""
         self.due = 0
         """Answers that are still to come. The last of them is to the present question."""
         self.answer: Any = None
@@ -261,7 +261,7 @@ class _Line:
         self._connect_next("it has no address")
 
     def _connect_next(self, why: str) -> None:
-        """To the next of the addresses that its name stands for."""
+        """Connects to the next address that the server's name resolves to."""
         if self._socket is not None:
             self._poll.unregister(self.number)
             self._socket.close()

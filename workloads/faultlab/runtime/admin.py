@@ -30,20 +30,21 @@ _EVENTS_PER_WRITE = 500
 _SHUTDOWN_S = 0.2
 
 Action = Callable[[bytes], Awaitable[tuple[int, msgspec.Struct]]]
-"""What a POST does: the body in, status and document out. Raises ValueError for a body that is none."""
+"""A POST handler: takes the body, and returns a status and a document. Raises ValueError for a body that is
+none."""
 
 _RequestHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 class Observed(Protocol[EventT]):
-    """What a member shows on its admin port."""
+    """The interface that a member exposes on its admin port."""
 
     incarnation: str
     events: EventRing[EventT]
     actions: Mapping[str, Action]
     """By path."""
     proof: str | None
-    """What a POST must carry in KEY_HEADER; None: nothing."""
+    """The value that a POST must carry in KEY_HEADER; None if none is required."""
 
     def status(self) -> msgspec.Struct:
         """The document of `/status`."""

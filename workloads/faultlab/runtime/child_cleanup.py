@@ -24,7 +24,7 @@ _guarded: set[int] = set()
 
 
 def end_descendants_with_me() -> None:
-    """To be called before anything is started; again, it changes nothing."""
+    """Makes all descendants end with this process; call it before starting any (idempotent)."""
     if sys.platform != "linux" or os.getpid() in _guarded:
         return
     mark = f"{os.getpid()}-{secrets.token_hex(8)}"

@@ -56,7 +56,7 @@ class DiskThread:
         """`on_failure` is called in the thread, which ends when that returns: nothing that was handed
         over at or after the failure is ever called back."""
         self.durations = Durations()
-        """Of the jobs."""
+        """The durations of the jobs."""
         self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()
         self._jobs: deque[tuple[Callable[[], None], Callable[[], None]] | None] = deque()
@@ -65,7 +65,7 @@ class DiskThread:
         self._thread.start()
 
     def run(self, job: Callable[[], None], done: Callable[[], None]) -> None:
-        """As `DiskQueue.run`.
+        """Queues a job for the disk thread.
 
         The owner bounds what waits here: one group of the log at a time, one slice of a snapshot, and
         the chunks that a leader may have in flight.

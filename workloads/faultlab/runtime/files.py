@@ -32,7 +32,7 @@ class File(Protocol):
         ...
 
     def read_at(self, offset: int, count: int) -> bytes:
-        """What is there: less than `count` bytes at the file's end only."""
+        """Reads `count` bytes; fewer only at the end of the file."""
         ...
 
     def sync(self) -> None:
@@ -49,7 +49,7 @@ class File(Protocol):
         ...
 
     def size(self) -> int:
-        """In bytes."""
+        """Returns the size in bytes."""
         ...
 
     def close(self) -> None:
@@ -85,7 +85,7 @@ class FileSystem(Protocol):
         ...
 
     def open(self, path: Path, create: bool = False) -> File:
-        """To read and to write. With `create` it is made, empty, if it is missing."""
+        """Opens a file for reading and writing. With `create` it is made, empty, if it is missing."""
         ...
 
     def rename(self, old: Path, new: Path) -> None:
@@ -119,14 +119,14 @@ class RealFile:
         self._named = _Named(path)
 
     def write_at(self, offset: int, data: bytes) -> None:
-        """As `File.write_at`."""
+        """Writes data at an offset."""
         with self._named:
             written = os.pwrite(self._descriptor, data, offset)
         self._require(written, offset, data)
 
     def write_synced(self, offset: int, data: bytes) -> None:
-        """As `File.write_synced`: one call (RWF_DSYNC), as each lets go of the interpreter lock and has to
-        wait for it again. Where the file system does not know it, nothing is written by it."""
+        """Writes and syncs in one system call (RWF_DSYNC), because each call releases the interpreter lock
+        and has to wait for it again. Where the file system does not know it, nothing is written by it."""
         try:
             with self._named:
                 written = os.pwritev(self._descriptor, (data,), offset, os.RWF_DSYNC)
@@ -139,7 +139,7 @@ class RealFile:
             self._require(written, offset, data)
 
     def read_at(self, offset: int, count: int) -> bytes:
-        """As `File.read_at`."""
+        """Reads `count` bytes; fewer only at the end of the file."""
         parts = []
         with self._named:
             while count and (part := os.pread(self._descriptor, count, offset)):
@@ -149,27 +149,27 @@ class RealFile:
         return parts[0] if len(parts) == 1 else b"".join(parts)
 
     def sync(self) -> None:
-        """As `File.sync`."""
+        """Makes earlier writes durable."""
         with self._named:
             os.fdatasync(self._descriptor)
 
     def truncate(self, size: int) -> None:
-        """As `File.truncate`."""
+        """Sets the file's length."""
         with self._named:
             os.ftruncate(self._descriptor, size)
 
     def preallocate(self, size: int) -> None:
-        """As `File.preallocate`."""
+        """Reserves disk space for the file."""
         with self._named:
             os.posix_fallocate(self._descriptor, 0, size)
 
     def size(self) -> int:
-        """As `File.size`."""
+        """Returns the size in bytes."""
         with self._named:
             return os.fstat(self._descriptor).st_size
 
     def close(self) -> None:
-        """As `File.close`."""
+        """Closes the file."""
         with self._named:
             os.close(self._descriptor)
 
@@ -186,7 +186,7 @@ class RealLock:
         self._descriptor = descriptor
 
     def release(self) -> None:
-        """As `Lock.release`."""
+        """Releases the lock."""
         os.close(self._descriptor)
 
 
@@ -194,7 +194,7 @@ class RealFiles:
     """The operating system's files."""
 
     def make_directories(self, path: Path) -> None:
-        """As `FileSystem.make_directories`."""
+        """Creates a directory and its parents."""
         missing = []
         while not path.is_dir():
             missing.append(path)
@@ -204,36 +204,36 @@ class RealFiles:
             self.sync_directory(directory.parent)
 
     def listdir(self, path: Path) -> list[str]:
-        """As `FileSystem.listdir`."""
+        """Lists the names in a directory."""
         return sorted(os.listdir(path))
 
     def exists(self, path: Path) -> bool:
-        """As `FileSystem.exists`."""
+        """Whether the path exists."""
         return path.exists()
 
     def read(self, path: Path) -> bytes:
-        """As `FileSystem.read`."""
+        """Reads a whole file."""
         return path.read_bytes()
 
     def open(self, path: Path, create: bool = False) -> RealFile:
-        """As `FileSystem.open`."""
+        """Opens a file for reading and writing."""
         flags = os.O_RDWR | os.O_CLOEXEC | (os.O_CREAT if create else 0)
         return RealFile(path, os.open(path, flags, 0o644))
 
     def rename(self, old: Path, new: Path) -> None:
-        """As `FileSystem.rename`."""
+        """Renames a file."""
         os.rename(old, new)
 
     def remove(self, path: Path) -> None:
-        """As `FileSystem.remove`."""
+        """Removes a file."""
         os.remove(path)
 
     def remove_directory(self, path: Path) -> None:
-        """As `FileSystem.remove_directory`."""
+        """Removes a directory."""
         os.rmdir(path)
 
     def sync_directory(self, path: Path) -> None:
-        """As `FileSystem.sync_directory`."""
+        """Makes a directory's entries durable."""
         descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
             with _Named(path):
@@ -242,7 +242,7 @@ class RealFiles:
             os.close(descriptor)
 
     def lock(self, path: Path) -> RealLock:
-        """As `FileSystem.lock`."""
+        """Takes an exclusive lock."""
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -1,4 +1,4 @@
-"""What stands under a member of any system, so that a simulator can be it: its turns and its links to others.
+"""The scheduler and peer links that a member runs on, as interfaces that a simulator can implement.
 
 A member never asks for the running loop, the time or chance: its process gives it asyncio's loop, a disk
 thread (disk.py), files (files.py), clocks (clock.py) and TCP links (peers/), the simulator virtual ones.
@@ -41,11 +41,11 @@ class Link(Protocol):
         ...
 
     def send_bulk(self, channel: int, payload: bytes) -> None:
-        """In order behind other bulk."""
+        """Sends a message in order after earlier bulk messages."""
         ...
 
     def send_request(self, channel: int, payload: bytes) -> bool:
-        """As `send_bulk`, but False, and certainly not sent, when it cannot be."""
+        """Sends like `send_bulk`; returns False if the message could not be sent and certainly was not."""
         ...
 
 
@@ -55,7 +55,7 @@ class Peers(Protocol):
 
     @property
     def links(self) -> Mapping[str, Link]:
-        """By id; changes as `update_peers` is called, and as peers come that are not listed."""
+        """Returns the links by peer id; they change with `update_peers` and when unlisted peers connect."""
         ...
 
     def update_peers(self, peers: Mapping[str, tuple[str, int]]) -> None:

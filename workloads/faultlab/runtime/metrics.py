@@ -1,4 +1,4 @@
-"""What `/metrics` shows of a member. Imported when first asked for: the library takes a while to load."""
+"""Renders a member's `/metrics`. Imported when first asked for: the library takes a while to load."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import accumulate
@@ -21,7 +21,7 @@ Histograms = Mapping[str, tuple[str, str, Mapping[str, list[Durations]]]]
 
 
 def histograms_of(disk: DiskThread, *servers: RespServer) -> Histograms:
-    """What all members measure alike."""
+    """Returns the histograms that all members have."""
     waited = {
         kind.name.lower(): [each.durations[kind] for each in servers] for kind in (Kind.READ, Kind.WRITE)
     }

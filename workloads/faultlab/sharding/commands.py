@@ -1,4 +1,4 @@
-"""What clients may send to a store in shards: the commands on keys of a RaftCluster, and some of its own.
+"""The commands of a ShardedStore: the key commands of a RaftCluster, and some of its own.
 
 Without transactions and sessions, which would rest on the log of one shard, while keys pass from one to
 another. What concerns one key is prepared as in a RaftCluster; what may concern several shards is
@@ -33,7 +33,7 @@ from .router.cluster import SUBCOMMANDS
 from .store.shard_store import MAX_RANGE_KEYS
 
 DEFAULT_LIMIT = 1000
-"""Of RANGE."""
+"""The default LIMIT of RANGE."""
 
 _Prepare = Callable[[list[bytes]], Prepared]
 
@@ -49,7 +49,7 @@ def confine(command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
 
 
 def _cross_shard(prepare_it: _Prepare, alone: int = 0) -> _Prepare:
-    """With `alone` words the command is on one key."""
+    """Marks a command as cross-shard unless it has `alone` words, and so a single key."""
 
     def run(args: list[bytes]) -> Prepared:
         count = len(args)

@@ -21,7 +21,7 @@ MAX_TICKS = 5
 
 
 class CutoverPause:
-    """Of one group."""
+    """Holds one group's requests for moving keys until the cutover ends."""
 
     def __init__(self, concerns: Callable[[bytes], bool]) -> None:
         """`concerns(key)`: whether it is on its way."""

@@ -1,4 +1,4 @@
-"""What a node tells the lab: its own events, and of those of its groups what matters to somebody else."""
+"""A node's events: its own, and the relevant ones of its groups."""
 
 import logging
 from typing import Any
@@ -71,18 +71,18 @@ def directory_watch(emitter: EventEmitter, tick_s: float) -> EventReporter:
 
 
 class GroupWatch(EventReporter):
-    """Of a shard's group nearly nothing: there are many, and each elects leaders."""
+    """Suppresses most events of a shard's group, because there are many groups and each holds elections."""
 
     def __init__(self, emitter: EventEmitter, tick_s: float, group: GroupId) -> None:
         super().__init__(emitter.node, emitter.clock, tick_s, emitter.incarnation)
         self.events = emitter.events
         self.stride = MAX_STRIDE
         self.shard = f"group {group}"
-        """As people call what the group holds."""
+        """The display name of the group's shard."""
         self._emitter = emitter
 
     def core(self, event: CoreEvent) -> None:
-        """As EventReporter.core."""
+        """Emits only elections and violated invariants."""
         if event.type == "LeaderElected":
             self._emitter.emit("ShardLed", f"leads {self.shard}", "detail", event.term, detail=self.shard)
         elif event.type == "InvariantViolated":
@@ -90,7 +90,7 @@ class GroupWatch(EventReporter):
             self._emitter.emit(event.type, message, "alarm", event.term, detail=event.detail)
 
     def checkpoint(self, store: KeyValueStore) -> None:
-        """As EventReporter.checkpoint."""
+        """Ignores checkpoints."""
 
     def snapshot_taken(self, meta: SnapshotMeta, detail: str) -> None:
-        """As EventReporter.snapshot_taken."""
+        """Ignores snapshots."""

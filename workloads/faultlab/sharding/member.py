@@ -204,15 +204,15 @@ class ShardMember:
     # The admin port (runtime/admin.py).
 
     def status(self) -> ShardsStatus:
-        """As `Observed.status`."""
+        """Returns the document served at `/status`."""
         return status_of(self._node, self._config.cluster, self._address.name, self._started_at)
 
     def not_ready(self) -> str | None:
-        """As `Observed.not_ready`."""
+        """Returns why the process is not ready, or None if it is."""
         return not_ready(self._node)
 
     async def metrics(self) -> bytes:
-        """As `Observed.metrics`."""
+        """Renders the Prometheus metrics."""
         metrics = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.metrics")
         links, groups = self._transport.links.values(), self._node.groups.values()
         gauges = {

@@ -59,7 +59,7 @@ _TICKS_PER_POLL = 10
 
 
 class NodeHost(NamedTuple):
-    """What lies under a node."""
+    """The environment that a process or the simulator provides to a node."""
 
     log: SharedLog
     timer: Timer
@@ -68,13 +68,13 @@ class NodeHost(NamedTuple):
     peers: Peers
     rng: Random
     cpu_s: Callable[[], float] = lambda: 0.0
-    """What the process has used of a core so far, in seconds."""
+    """Returns the CPU time of the process, in seconds."""
     core_settings: Callable[[CoreConfig], CoreConfig] = lambda config: config
     group_settings: Callable[[RaftConfig], RaftConfig] = lambda config: config
     """For the simulator, these two: other sizes than a process has."""
     pace: Pace = Pace()
     version_of: Callable[[str], int | None] = lambda _node: NODE_VERSION
-    """What a node has announced (versions.py)."""
+    """Returns the version that a node has announced (versions.py)."""
     on_superseded: Callable[[], None] = lambda: None
     """Called when the map says that another disk has replaced this node's."""
 
@@ -88,13 +88,13 @@ class _Callback:
         self._call = call
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As Slot.resolve."""
+        """Passes the result to the callback."""
         del member, term
         self._call(result)
 
 
 class ShardNode:
-    """What the others, time and clients bring in; what goes out does so by what lies under it."""
+    """Handles peer messages, ticks and client requests; all output goes through its host."""
 
     def __init__(
         self,
@@ -137,7 +137,7 @@ class ShardNode:
         )
         self.controller = Controller(config, self.maps, self.ask, emitter)
         self.loads = Loads()
-        """What all nodes serve; kept by who leads the directory."""
+        """The load of all nodes, kept by the directory's leader."""
         self.rebalancer = Rebalancer(
             self.controller,
             self.loads,
@@ -273,7 +273,7 @@ class ShardNode:
     # The map.
 
     def _poll_directory(self) -> None:
-        """Its members have the map from its log."""
+        """Reads the map from the directory's log, if this node is a member."""
         directory = self.groups.get(DIRECTORY)
         if directory is None:
             return
@@ -324,7 +324,7 @@ class ShardNode:
                 member.shard = shard
 
     def _report_load(self) -> None:
-        """What this node serves, to who directs the store."""
+        """Sends this node's load sample to the directory's leader."""
         now_s = self._under.timer.time()
         led = {m.shard: len(m.store) for m in self.groups.values() if m.leads and m.shard is not None}
         sample = self.meter.sample(now_s, led, self._under.cpu_s())
@@ -393,7 +393,7 @@ class ShardNode:
             emit_handover(self._emitter, move, group, shard, places, owned=owned)
 
     def _pause_at(self, group: GroupId, places: Intervals, target: GroupId | None) -> None:
-        """As a mover's `on_stop`, or they are closed: this node leads the group."""
+        """Pauses requests for places that a group led here hands over; with `target`, redirects them."""
         pause = self.service.pauses.get(group)
         if pause is None or (target is None and pause.passed):
             pause = self.service.pauses[group] = CutoverPause(key_filter(self._space, places))

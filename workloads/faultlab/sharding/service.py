@@ -1,4 +1,4 @@
-"""What a node serves of the groups that it has: at the rate that its capacity allows, and measured.
+"""Serves requests for a node's groups, limited to its capacity, and measures the load.
 
 A node with a capacity works as a server that takes as long for each operation: clients' operations stand in a
 queue, and what would wait for longer than LONGEST_QUEUE_S is refused at once. So a node that has too much to
@@ -31,7 +31,7 @@ LONGEST_QUEUE_S = 0.25
 
 
 class Service:
-    """Of one node."""
+    """Admits requests to one node's groups: checks cutover pauses, hot-key rules and capacity."""
 
     def __init__(self, node: str, maps: Maps, timer: Timer, meter: Meter) -> None:
         self._node = node

@@ -1,4 +1,4 @@
-"""From a store's configuration to one node's place in it."""
+"""Derives one node's settings from the store's configuration."""
 
 from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.contract.sharding import ShardsConfig
@@ -35,7 +35,7 @@ def check_config(config: ShardsConfig, member: str) -> PeerAddress:
 
 
 def group_settings(config: ShardsConfig) -> RaftConfig:
-    """What a group's node is configured with; bounds are the group's share of the node's."""
+    """Returns the settings of a group's Raft node; its bounds are the group's share of the node's."""
     return RaftConfig(
         cluster=config.cluster,
         members=(),

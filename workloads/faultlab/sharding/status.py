@@ -1,4 +1,4 @@
-"""What a node says of itself, and, if it leads the directory, of the store."""
+"""Builds a node's status and, on the directory's leader, the store's."""
 
 from msgspec.structs import replace
 

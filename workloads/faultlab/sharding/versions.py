@@ -1,4 +1,4 @@
-"""What nodes announce in the peer handshake, so that nobody writes what another node cannot read.
+"""Format versions announced in the peer handshake, so that no node writes what another cannot read.
 
 Nodes of the first release announce nothing, which counts as 0.
 """

@@ -1,4 +1,4 @@
-"""What a small protocol is given by its host: a process, peers, a memory, clients, status and events.
+"""Hosts a small protocol: provides its process, peers, durable state, clients, status and events.
 
 protocol.py says what a protocol is; docs/add-a-system.md, how one becomes a system.
 """

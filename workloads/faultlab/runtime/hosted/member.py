@@ -147,7 +147,7 @@ class HostedMember:
     # The client port (runtime/resp/handler.py).
 
     def prepare(self, spec: CommandSpec, args: list[bytes], user: str) -> bytes | str:
-        """As `Handler.prepare`."""
+        """Validates and encodes a command, or returns an error line."""
         del user
         command = self._system.commands[spec.name.upper()]
         if self._address.role not in command.roles:
@@ -156,30 +156,30 @@ class HostedMember:
         return encode_request(args)
 
     def unwrap(self, spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[bytes]] | str:
-        """As `Handler.unwrap`: no command carries another."""
+        """Returns the command unchanged: none wraps another here."""
         return spec, args
 
     def prepare_transaction(self, *_: object) -> bytes | str:
-        """As `Handler.prepare_transaction`: never asked, there is no EXEC."""
+        """Never called, because there are no transactions."""
         raise NotImplementedError
 
     def confine(self, command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
-        """As `Handler.confine`: never asked, no answer names keys."""
+        """Never called, because no reply lists keys."""
         raise NotImplementedError
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
-        """As `Handler.submit`."""
+        """Passes a client's request to the protocol."""
         self._node.submit(kind, command, slot)
 
     def info(self) -> dict[str, dict[str, object]]:
-        """As `Handler.info`."""
+        """Returns this system's sections of INFO."""
         status = msgspec.to_builtins(self.status())
         return {self._system.name.capitalize(): {k: v for k, v in status.items() if v is not None}}
 
     # The admin port (runtime/admin.py).
 
     def status(self) -> GroupStatus:
-        """As `Observed.status`."""
+        """Returns the document served at `/status`."""
         return GroupStatus(
             system=self._system.name,
             cluster=self._config.cluster,
@@ -195,7 +195,7 @@ class HostedMember:
         )
 
     def not_ready(self) -> str | None:
-        """As `Observed.not_ready`."""
+        """Returns why the process is not ready, or None if it is."""
         links = self._transport.links
         reached = sum(name == self._address.name or links[name].connected for name in self._needed)
         if reached > len(self._needed) // 2:
@@ -203,7 +203,7 @@ class HostedMember:
         return f"reaches {reached} of {len(self._needed)} {self._system.needs}s; a majority is needed"
 
     async def metrics(self) -> bytes:
-        """As `Observed.metrics`."""
+        """Renders the Prometheus metrics."""
         metrics = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.metrics")
         links = self._transport.links.values()
         gauges = {

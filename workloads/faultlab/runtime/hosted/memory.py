@@ -1,4 +1,4 @@
-"""What a member must never forget: one small file, always replaced as a whole."""
+"""A member's durable state: one small file, always replaced as a whole."""
 
 from collections.abc import Callable
 from pathlib import Path

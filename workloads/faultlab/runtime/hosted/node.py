@@ -35,7 +35,7 @@ def encode_request(args: list[bytes]) -> bytes:
 
 
 class Host(NamedTuple):
-    """What lies under a member."""
+    """The environment that a process or the simulator provides to a member."""
 
     scheduler: Scheduler
     disk: DiskQueue
@@ -65,7 +65,7 @@ class HostedNode:
         self._decode = msgspec.msgpack.Decoder(list[system.messages]).decode  # type: ignore[name-defined]
         self._encode = msgspec.msgpack.Encoder().encode
         self._clients: dict[str, Slot | None] = {}
-        """Whom the protocol owes an answer; None: who has given up."""
+        """The clients that await a reply; None for one that has given up."""
         self._deadlines: deque[tuple[float, str]] = deque()
         self._asked = 0
         self._kept: msgspec.Struct | None = None

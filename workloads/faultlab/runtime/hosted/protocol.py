@@ -1,4 +1,4 @@
-"""What a protocol is to whoever hosts it: `step`, `tick` and `ready`, and no I/O.
+"""The interface between a protocol and its host: `step`, `tick` and `ready`, and no I/O.
 
 The host calls `step` for each message that arrives and `tick` as time passes, then `ready`, and does what
 that says in this order: it makes `state` durable, sends `messages`, tells `events`. A member that starts
@@ -19,14 +19,14 @@ from faultlab.contract.member import Weight
 
 
 class Message(msgspec.Struct, tag=True, array_like=True):
-    """From one member to another, by name, or from and to a client."""
+    """A message between two members, addressed by name, or between a member and a client."""
 
     sender: str
     to: str
 
 
 class Request(Message):
-    """By a client: a command of the client port."""
+    """A command that a client sent to the client port."""
 
     command: str
     """Its name in upper case."""
@@ -34,10 +34,10 @@ class Request(Message):
 
 
 class Answer(Message):
-    """To a client."""
+    """A reply to a client."""
 
     result: Any
-    """What it is told, as resp.encoder.Result."""
+    """The reply, as a resp.encoder.Result."""
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True):
@@ -55,7 +55,7 @@ class Event(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Ready(NamedTuple):
-    """What a protocol wants done."""
+    """The work that a protocol hands to its host."""
 
     state: msgspec.Struct | None
     """To be durable before any of `messages` leaves; None where nothing of it has changed."""
@@ -64,7 +64,7 @@ class Ready(NamedTuple):
 
 
 class Place(NamedTuple):
-    """What a member is told of its group and itself."""
+    """A member's identity and the configuration of its group."""
 
     name: str
     group: Mapping[str, tuple[str, ...]]
@@ -86,7 +86,7 @@ class Protocol(Structural):
         ...
 
     def ready(self) -> Ready:
-        """What has come of it since the last call."""
+        """Returns the output produced since the last call."""
         ...
 
 
@@ -100,11 +100,11 @@ class Part(Generic[Kept]):
         """`kept`: what was durable last."""
         self.name, self.group, self.rng, self.rule = place
         self.kept = kept
-        """What this member must never forget. Immutable: give it another value."""
+        """This member's durable state. Immutable: give it another value."""
         self.leader = ""
-        """Whom it takes for the leader."""
+        """The member that this one believes to be the leader."""
         self.shows: dict[str, Any] = {}
-        """What its status says beside role, term and leader, in plain values."""
+        """Status fields besides role, term and leader, as plain values."""
         self._durable = kept
         self._messages: list[Message] = []
         self._events: list[Event] = []
@@ -118,7 +118,7 @@ class Part(Generic[Kept]):
         self._events.append(Event(type=event, message=f"{self.name} {message}", **fields))
 
     def follow(self, leader: str, term: int) -> None:
-        """Whom this member takes for the leader from now on, itself perhaps; told where that is news.
+        """Records the current leader, possibly this member, and emits an event if it changed.
 
         Who leads here may change at any time and matters to nobody else. Where clients notice a change, tell
         `LeaderElected`, which stories and measures of a run go by.
@@ -129,10 +129,10 @@ class Part(Generic[Kept]):
             self.tell("Follows", f"{does} in round {term}", term=term, leader=leader, weight="detail")
 
     def tick(self) -> None:
-        """As Protocol.tick; for those that do nothing by themselves."""
+        """Does nothing; protocols with timers override it."""
 
     def ready(self) -> Ready:
-        """As Protocol.ready."""
+        """Returns the output produced since the last call."""
         ready = Ready(None if self.kept == self._durable else self.kept, self._messages, self._events)
         self._durable, self._messages, self._events = self.kept, [], []
         return ready

@@ -1,4 +1,4 @@
-"""From a group's configuration to one member's place in it."""
+"""Derives one member's settings from the group's configuration."""
 
 from faultlab.contract.group import GroupConfig, GroupMember
 

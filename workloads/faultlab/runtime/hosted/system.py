@@ -1,4 +1,4 @@
-"""What a protocol says of itself, once, for a process and a simulator to host it."""
+"""Describes a protocol once, so that both a process and the simulator can host it."""
 
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
@@ -14,18 +14,18 @@ class Command(NamedTuple):
 
     spec: CommandSpec
     roles: tuple[str, ...]
-    """Who understands it."""
+    """The roles that accept the command."""
 
 
 class HostedSystem(NamedTuple):
     """One system."""
 
     name: str
-    """As `faultlab-node` and `faultlab sim` name it."""
+    """The system's name in `faultlab-node` and `faultlab sim`."""
     roles: Mapping[str, Callable[[Place, Any], Protocol]]
-    """What makes a member, by role, from its place and from what it had kept."""
+    """For each role, a factory that builds a member from its place and its durable state."""
     first: msgspec.Struct
-    """What a member has kept when it starts for the first time."""
+    """A member's initial durable state."""
     messages: Any
     """The union of all messages between members, for the decoder."""
     commands: Mapping[str, Command]
@@ -37,5 +37,5 @@ class HostedSystem(NamedTuple):
 
     @property
     def rules(self) -> tuple[str, ...]:
-        """With the host's own: a member says what it has promised only once that is on disk."""
+        """Returns the rules, including the host's own: a member sends a promise only once it is on disk."""
         return (*self.own_rules, "ackBeforeSync")

@@ -1,4 +1,4 @@
-"""What the lab sees of a hosted member: its events, and the status that follows from them."""
+"""A hosted member's events, and the status derived from them."""
 
 from faultlab.contract.member import MemberEvent
 

@@ -1,4 +1,4 @@
-"""Who may come in, who is known by which uuid, and how often somebody was turned away."""
+"""Peer authentication: admits peers, remembers their uuids and counts refusals."""
 
 import logging
 from collections.abc import Callable, Mapping
@@ -9,7 +9,7 @@ from faultlab.runtime.peers.handshake import REFUSAL_REASONS, Hello, Refusal, Re
 log = logging.getLogger("faultlab.peers")
 
 _MAX_NONCES = 1024
-"""Of the handshakes begun last: one that begins like any of them is a replay. An older one fails as `key`."""
+"""The number of recent handshake nonces kept to detect replays. An older one fails as `key`."""
 _LOG_EVERY_S = 10.0
 """A refusal for one reason is logged at most so often; the counters see all of them."""
 

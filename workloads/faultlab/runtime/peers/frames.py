@@ -40,11 +40,11 @@ class FrameReader:
         self._channel = 0
         self._missing = 0
         self._payload = bytearray()
-        """Of the frame that is under way; `_missing` bytes of it are still to come."""
+        """The bytes of the frame that is under way; `_missing` bytes of it are still to come."""
 
     @property
     def held_bytes(self) -> int:
-        """Of the frame that is under way."""
+        """Returns the buffered bytes of the incomplete frame."""
         return len(self._header) + len(self._payload)
 
     def feed(self, data: bytes) -> list[tuple[int, bytes]]:

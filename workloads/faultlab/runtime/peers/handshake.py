@@ -64,12 +64,12 @@ class IdentityRefused(ProtocolError):
 
 
 class Identity(msgspec.Struct, frozen=True):
-    """Who a member is, towards its peers."""
+    """The identity that a member presents to its peers."""
 
     cluster: str
     member: str
     uuid: str = ""
-    """Of its data directory; empty: not told, and never learned."""
+    """The uuid of its data directory; if empty, it is neither sent nor learned."""
     key: bytes | None = msgspec.field(default=None)
     """Shared by the members of the cluster; None: nobody proves anything."""
     address: tuple[str, int] | None = None
@@ -84,7 +84,8 @@ class Identity(msgspec.Struct, frozen=True):
 
 
 class Hello(msgspec.Struct, frozen=True, array_like=True):
-    """Who dials, and whom it means to reach. `version` stays first for ever; version 1 ended with `to`."""
+    """The opening message, which names the dialling member and the one that it wants to reach. `version`
+    stays first for ever; version 1 ended with `to`."""
 
     version: int
     cluster: str
@@ -160,7 +161,7 @@ class Dialling:
 
     @property
     def language(self) -> int:
-        """What the peer has announced; 0 if nothing."""
+        """Returns the format version that the peer announced; 0 if none."""
         return self._challenge.language if self._challenge is not None else 0
 
     def hello(self) -> bytes:
@@ -168,7 +169,7 @@ class Dialling:
         return encode_hello(self._hello)
 
     def received(self, channel: int, payload: bytes) -> bytes | None:
-        """What to answer, if anything; raises Refusal, RefusedByPeer or IdentityRefused."""
+        """Returns the reply, if any; raises Refusal, RefusedByPeer or IdentityRefused."""
         if channel == REFUSED and not self.done:
             raise RefusedByPeer(f"refused: {payload[:200].decode('utf-8', 'replace')}")
         if channel == CHALLENGE and self._challenge is None:
@@ -223,10 +224,10 @@ class Answering:
         self._nonce = secrets.token_bytes(NONCE_BYTES)
         self._hello: Hello | None = None
         self.peer: Hello | None = None
-        """Who it is, once that is proved."""
+        """The peer, once authenticated."""
 
     def received(self, channel: int, payload: bytes) -> bytes:
-        """What to answer; raises Refusal, for which `refusal_frame` has the last word to the other side."""
+        """Returns the reply; raises Refusal, which `refusal_frame` encodes for the other side."""
         if channel == HELLO and self._hello is None:
             return self._greeted(_decode(Hello, payload))
         if channel == PROOF and self._hello is not None and self.peer is None:

@@ -15,7 +15,7 @@ HANDSHAKE_TIMEOUT_S = 2.0
 
 
 class Reception(Protocol):
-    """What an incoming connection reports to."""
+    """The callbacks of an incoming connection."""
 
     def arrived(self, connection: "Incoming") -> Answering:
         """Somebody has connected; how to shake hands."""

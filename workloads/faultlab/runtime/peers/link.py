@@ -31,7 +31,7 @@ from .sockets import SilenceDetector, prepare_peer_socket
 log = logging.getLogger("faultlab.peers")
 
 MAX_QUEUED_BYTES = 32 * 1024 * 1024
-"""Of droppable frames, and of requests, each: beyond it the oldest goes, or the newest is refused."""
+"""The limit for droppable frames (the oldest is dropped) and for requests (the newest is refused)."""
 MAX_BUFFERED_BYTES = 4 * 1024 * 1024
 """Written but not yet taken by the kernel, beyond which even urgent frames are dropped."""
 _HIGH_WATER_BYTES = 256 * 1024
@@ -57,7 +57,7 @@ class LinkTimes(msgspec.Struct, frozen=True):
 
     @classmethod
     def for_heartbeat(cls, heartbeat_s: float) -> "LinkTimes":
-        """For a protocol that sends something at least every `heartbeat_s`."""
+        """Derives the timeouts for a protocol that sends at least every `heartbeat_s`."""
         return cls(
             connect_s=min(max(2 * heartbeat_s, 0.1), 1.0),
             silence_s=min(max(2 * heartbeat_s, 0.1), 1.0),
@@ -66,7 +66,7 @@ class LinkTimes(msgspec.Struct, frozen=True):
 
 
 class LinkCallbacks(Protocol):
-    """What a link tells whoever holds it, and asks it."""
+    """The callbacks from a link to its owner."""
 
     def dialling(self, peer: str) -> Dialling:
         """A new handshake."""
@@ -81,7 +81,7 @@ class LinkCallbacks(Protocol):
         ...
 
     def down(self, peer: str) -> None:
-        """What was sent may be lost."""
+        """Reports that the link is down; messages already sent may be lost."""
         ...
 
 
@@ -169,7 +169,8 @@ class PeerLink:
                 self.dropped_frames += 1
 
     def send_request(self, channel: int, payload: bytes) -> bool:
-        """As `send_bulk`, but False, and certainly not sent, when it cannot be. `on_down` ends it else."""
+        """Sends like `send_bulk`; returns False if the message could not be sent and certainly was not.
+        `on_down` ends it else."""
         transport = self._open()
         if transport is None:
             return False
@@ -201,8 +202,8 @@ class PeerLink:
             transport.write(data)
 
     def _open(self) -> asyncio.Transport | None:
-        """What can be written to. A connection that was just dropped is held until the loop's next turns,
-        and uvloop raises RuntimeError at a write to it."""
+        """Returns the connection to write to, if it is open. A connection that was just dropped is held until
+        the loop's next turns, and uvloop raises RuntimeError at a write to it."""
         transport = self._transport
         return None if transport is None or transport.is_closing() else transport
 

@@ -34,7 +34,7 @@ FrameHandler = Callable[[str, int, bytes], None]
 
 
 def _ignore(*_: object) -> None:
-    """For callbacks that nobody asked for."""
+    """Does nothing; the default for optional callbacks."""
 
 
 class PeerTransport:
@@ -150,21 +150,21 @@ class PeerTransport:
     # What links ask and tell (LinkCallbacks).
 
     def dialling(self, peer: str) -> Dialling:
-        """As `LinkCallbacks.dialling`."""
+        """Starts the handshake of an outgoing connection."""
         return Dialling(self._identity, peer, self._check_uuid)
 
     def up(self, peer: str, uuid: str, language: int) -> None:
-        """As `LinkCallbacks.up`."""
+        """Handles a link that has come up."""
         self._authenticator.learn(peer, uuid)
         self._on_language(peer, language)
         self._on_up(peer)
 
     def down(self, peer: str) -> None:
-        """As `LinkCallbacks.down`."""
+        """Handles a link that has gone down."""
         self._on_down(peer)
 
     def refused(self, error: ProtocolError, who: str) -> None:
-        """As `LinkCallbacks.refused` and `Reception.refused`."""
+        """Handles a refused handshake, outgoing or incoming."""
         if isinstance(error, IdentityRefused):
             self._on_refused_identity(str(error))
         elif not isinstance(error, RefusedByPeer):  # which is counted there
@@ -173,7 +173,7 @@ class PeerTransport:
     # What incoming connections ask and tell (Reception).
 
     def arrived(self, connection: Incoming) -> Answering:
-        """As `Reception.arrived`."""
+        """Starts the handshake of an incoming connection."""
         if len(self._strangers) >= MAX_STRANGERS:
             oldest = next(iter(self._strangers))
             del self._strangers[oldest]
@@ -183,7 +183,7 @@ class PeerTransport:
         return Answering(self._identity, self._authenticator.check_sender, self._check_uuid)
 
     def admitted(self, connection: Incoming, hello: Hello) -> None:
-        """As `Reception.admitted`: in place of the peer's earlier connection."""
+        """Registers an authenticated connection, replacing the peer's earlier one."""
         peer = hello.sender
         self._authenticator.learn(peer, hello.uuid)
         self._strangers.pop(connection, None)
@@ -198,11 +198,11 @@ class PeerTransport:
                 log.warning("%s is heard but not answered: %d guests are here already", peer, MAX_GUESTS)
 
     def deliver(self, peer: str, channel: int, payload: bytes) -> None:
-        """As `Reception.deliver`."""
+        """Delivers a peer's frame to the member."""
         self._on_frame(peer, channel, payload)
 
     def left(self, connection: Incoming, by_peer: bool) -> None:
-        """As `Reception.left`."""
+        """Unregisters a closed incoming connection."""
         self._strangers.pop(connection, None)
         peer = connection.peer
         if peer is None or self._incoming.get(peer) is not connection:

@@ -1,4 +1,4 @@
-"""Who may log in at the client port, and which keys they may touch.
+"""Access control on the client port: users, and the keys that they may access.
 
 The file is JSON:
 
@@ -29,7 +29,7 @@ from .handler import MAX_USER_BYTES, CommandSpec, Kind
 log = logging.getLogger("faultlab.resp")
 
 DEFAULT_USER = "default"
-"""Whom `AUTH PASSWORD` means."""
+"""The user that `AUTH PASSWORD` logs in as."""
 MAX_FILE_BYTES = 1024 * 1024
 _RELOAD_INTERVAL_S = 1.0
 
@@ -43,7 +43,7 @@ Unwrap = Callable[[CommandSpec, list[bytes]], "tuple[CommandSpec, list[bytes]] |
 
 
 class Rule(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """What may be done to the keys that begin with `prefix`."""
+    """The access granted to keys that begin with `prefix`."""
 
     prefix: str
     access: Literal["read", "write", "all"]
@@ -62,7 +62,7 @@ class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Permissions:
-    """What one user may do."""
+    """One user's permissions."""
 
     __slots__ = ("_writable", "name", "readable")
 
@@ -98,7 +98,7 @@ class AccessControl:
         """Commands refused for want of a login or of a rule."""
 
     def login(self, name: bytes, password: bytes) -> Permissions | None:
-        """Who has logged in; None, and counted, if the pair is wrong."""
+        """Returns the user's permissions; counts a failure and returns None for wrong credentials."""
         self._reload_if_due()
         user = self._users.get(name.decode("utf-8", "replace"))
         digest = hashlib.sha256(password).hexdigest()

@@ -21,7 +21,7 @@ class ClientState:
         self.reset()
 
     def reset(self) -> None:
-        """As a new connection begins."""
+        """Restores the settings of a new connection."""
         self.resp3 = False
         self.meta = False
         """Each reply comes with the member and the term that answered (`CLIENT META ON`)."""
@@ -29,7 +29,7 @@ class ClientState:
         self.library = b""
         self.library_version = b""
         self.user: Permissions | None = None
-        """Who has logged in, where a login is needed."""
+        """The logged-in user, if a login is required."""
         self.transaction: Transaction | None = None
         """Between MULTI and EXEC."""
         self.watches: list[tuple[bytes, int]] = []

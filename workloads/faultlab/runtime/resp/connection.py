@@ -41,11 +41,11 @@ MAX_OUTPUT_BYTES = 64 * 1024 * 1024
 _FLUSH_BYTES = 256 * 1024
 """Replies that are written at once and not at the end of the turn, so that the socket can push back."""
 MAX_REQUEST_BYTES_BEFORE_LOGIN = 64 * 1024
-"""Of one request, where a login is needed."""
+"""The maximum size of one request, where a login is needed."""
 _MAX_WRITTEN_KEYS = 16_384
 """Beyond it a pipeline of writes that may overtake each other is drained before it continues."""
 _READ_AHEAD_BYTES = 64 * 1024
-"""What a stalled connection may still take in before its socket is no longer read."""
+"""A stalled connection buffers this much before its socket is no longer read."""
 
 
 class Server(ServerInfo, Protocol):
@@ -306,7 +306,8 @@ class RespConnection(asyncio.Protocol):
             self._handler.submit(spec.kind, command, slot)
 
     def _shape(self, spec: CommandSpec, args: list[bytes]) -> Shape | None:
-        """Of the reply. A command without keys may carry another one, whose reply it returns."""
+        """Returns the shape of the reply. A command without keys may carry another one, whose reply it
+        returns."""
         if spec.first_key:
             return spec.shape and shape_of(spec, args)
         carried = self._handler.unwrap(spec, args)
@@ -366,7 +367,7 @@ class RespConnection(asyncio.Protocol):
         return "" if self.client.user is None else self.client.user.name
 
     def _answer_locally(self, spec: CommandSpec, args: list[bytes]) -> None:
-        """In the protocol that the command leaves; META's own replies come as they would without it."""
+        """Replies in the protocol version in force after the command; META's own replies have no metadata."""
         meta_before, watches = self.client.meta, self.client.watches
         result = run_local(self.client, self._server, spec, args)
         if self.client.watches is not watches:

@@ -1,4 +1,4 @@
-"""What a system gives the client port: its commands, and where their requests go."""
+"""The interface that a system implements for the client port: its commands and their execution."""
 
 from collections.abc import Mapping
 from enum import IntEnum
@@ -9,7 +9,7 @@ import msgspec
 from .encoder import Result
 
 MAX_USER_BYTES = 256
-"""Of the name of a user, in UTF-8."""
+"""The maximum size of the name of a user, in UTF-8."""
 
 Shape = Literal["map", "set", "array", "arrayIfCount"]
 """The type of a reply that is a collection. `arrayIfCount`: a single value unless a count follows the key."""
@@ -36,9 +36,9 @@ class CommandSpec(msgspec.Struct, frozen=True):
     last_key: int = 0
     step: int = 0
     reveals: bool | bytes = False
-    """Of a write: its reply tells of the value that was there, always or with this option after the value."""
+    """Whether a write's reply reveals the old value: always, or with this option after the value."""
     changes: bool = True
-    """Of a write: False where it leaves the keys as they are, so that who may read them may send it."""
+    """False for a write that changes no key, and so needs only read permission."""
 
     names_keys: bool = False
     """Its answer names keys: to a user those alone that it may read."""

@@ -294,7 +294,7 @@ _SETTINGS = {
     "save": b"",
     "timeout": b"0",
 }
-"""What clients ask for to know how safe and how large a store is, as Redis would say it."""
+"""The Redis settings that clients query to learn a store's durability and size."""
 
 
 def _config(_state: ClientState, server: ServerInfo, args: list[bytes]) -> Result:

@@ -23,7 +23,7 @@ MAX_INLINE_BYTES = 64 * 1024
 """One inline command; as in Redis."""
 
 MAX_ELEMENTS = 99_999
-"""Of one request: 49,999 pairs of an MSET."""
+"""The most elements of one request: 49,999 pairs of an MSET."""
 
 _END = b"\r\n"
 _MAX_HEADER_BYTES = 24
@@ -38,8 +38,8 @@ _header_of = _HEADERS.get
 
 _EMPTY_LINES = re.compile(rb"\s*\n")
 _NO_INLINE = frozenset(b"$+-:%~>|") | (frozenset(range(32)) - frozenset(b"\t\n\v\f\r"))
-"""What begins so is a reply, the middle of a request, or TLS: whoever sends it is out of step, and what
-follows must not be run as commands."""
+"""These bytes begin a reply, the middle of a request, or TLS: the sender is out of step, and what follows
+must not be run as commands."""
 
 
 class RequestParser:
@@ -51,12 +51,12 @@ class RequestParser:
         self._alike: Iterator[list[bytes]] = iter(())
         """Requests that came before `_lines`."""
         self._lines: list[bytes] = []
-        """What came between two requests, split; empty while `_buffer` is read instead."""
+        """The input received between two requests, split; empty while `_buffer` is read instead."""
         self._line = 0
         self._buffer = b""
         self._at = 0
         self._more = bytearray()
-        """What has come behind `_lines` or `_buffer`."""
+        """The input received after `_lines` or `_buffer`."""
         self._needed = 1
         """How many bytes behind `_at` are worth another look."""
         self._may_split = False
@@ -64,13 +64,13 @@ class RequestParser:
         self._missing = 0
         """Arguments of the request that has begun."""
         self._length = -1
-        """Of the argument that comes next; -1: its header does."""
+        """The length of the next argument; -1 if its header comes next."""
         self._taken_bytes = 0
-        """Of the request that has begun."""
+        """The bytes of the request that has begun."""
 
     @property
     def held_bytes(self) -> int:
-        """What is kept, but for requests that are complete and were not asked for."""
+        """Returns the buffered bytes, excluding complete requests that were not fetched yet."""
         lines = sum(map(len, self._lines[self._line :]))
         return lines + len(self._buffer) - self._at + len(self._more) + self._taken_bytes
 
@@ -118,8 +118,9 @@ class RequestParser:
         self._line = 0
 
     def _take_alike(self, lines: list[bytes]) -> list[bytes]:
-        """What is left once the requests that have as many arguments as the first are taken; all of it where
-        others are among them. Column by column it costs half of what it does one by one."""
+        """Takes the requests that have as many arguments as the first and returns the rest; returns
+        everything if other requests are among them. Column by column it costs half of what it does one by
+        one."""
         step = 1 + 2 * _COUNTS.get(lines[0], len(lines))
         requests = (len(lines) - 1) // step
         end = requests * step
@@ -197,7 +198,7 @@ class RequestParser:
             self._taken_bytes = 0
 
     def _read_arguments(self) -> bool:
-        """As many as there are; whether that is all of them."""
+        """Reads the available arguments and returns whether they are complete."""
         while self._missing:
             if self._length < 0 and not self._read_header():
                 return False

@@ -39,5 +39,5 @@ class ShapedSlot:
         self._resp3 = resp3
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As `Slot.resolve`."""
+        """Shapes the result and passes it on."""
         self._slot.resolve(shaped(result, self._shape, self._resp3), member, term)

@@ -8,7 +8,7 @@ from .encoder import Result
 from .handler import Slot
 
 ONE_IN: Final = 17
-"""Of each connection's requests one in so many is timed. A prime: of a client that writes and reads by
+"""One in this many requests of each connection is timed. A prime: of a client that writes and reads by
 turns both are."""
 
 
@@ -23,6 +23,6 @@ class TimedSlot:
         self._began_s = time.perf_counter()
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As `Slot.resolve`."""
+        """Records the request's duration and passes the result on."""
         self._durations.took(time.perf_counter() - self._began_s)
         self._slot.resolve(result, member, term)

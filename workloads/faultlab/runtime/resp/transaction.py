@@ -18,7 +18,7 @@ from .handler import Shape, Slot
 from .shapes import NULL_ARRAY, shaped
 
 MAX_TRANSACTION_BYTES = 4 * 1024 * 1024
-"""Of what is queued; as one request."""
+"""The limit on queued commands, the same as for one request."""
 _COMMAND_OVERHEAD_BYTES = 16
 
 EXEC_ABORT = error_line("EXECABORT Transaction discarded because of previous errors.")
@@ -36,7 +36,7 @@ Local = Callable[[], Result]
 
 
 class Transaction:
-    """What one connection has queued."""
+    """The commands that one connection has queued since MULTI."""
 
     def __init__(self) -> None:
         self.commands: list[bytes] = []
@@ -87,7 +87,7 @@ class ExecSlot:
         self._client = client
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As `Slot.resolve`."""
+        """Merges the system's replies with the local ones and answers EXEC."""
         answer = self._transaction.merge(result, self._client.resp3)
         if answer is None and not self._client.resp3:
             answer = NULL_ARRAY
@@ -105,7 +105,7 @@ class WatchSlot:
         self._watches = watches
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As `Slot.resolve`."""
+        """Remembers the watched keys and answers WATCH."""
         if isinstance(result, int):
             self._watches += [(key, result) for key in dict.fromkeys(self._keys)]
             result = "+OK"
@@ -116,4 +116,4 @@ class DiscardedSlot:
     """The place of a reply that nobody waits for."""
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As `Slot.resolve`."""
+        """Discards the result."""

@@ -1,1 +1,1 @@
-"""Who keeps the map, who has a copy of it, and who decides what it shall be."""
+"""The directory: stores the shard map, distributes it and decides how it changes."""

@@ -1,4 +1,4 @@
-"""From what is to be done, by plan or against heat, to the map that says so."""
+"""Applies planned moves and the mitigator's actions to the map."""
 
 from collections.abc import Mapping
 
@@ -40,7 +40,8 @@ def act(old: ShardMap, action: Action, reason: str) -> ShardMap:
 
 
 def next_by_plan(old: ShardMap, loads: Mapping[ShardId, float] | None) -> ShardMap:
-    """What nodes that joined or leave make necessary; the same map where there is nothing to do."""
+    """Returns the map with the moves that joining or leaving nodes require; the same map if there are
+    none."""
     if old.moves or all(node.settled and not node.leaving for node in old.nodes.values()):
         return old
     leaving = [name for name, node in old.nodes.items() if node.leaving]

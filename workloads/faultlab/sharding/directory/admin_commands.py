@@ -1,5 +1,4 @@
-"""What a node can be told over its admin port, if it leads the directory: what the store shall be, and
-moves."""
+"""Admin commands of the directory's leader: change the store's settings, and order moves."""
 
 import asyncio
 from collections.abc import Callable, Mapping

@@ -1,4 +1,4 @@
-"""What may become of a map: each function gives the next version, and leaves the one before as it was.
+"""Changes to the shard map: each function returns the next version and leaves its input unchanged.
 
 A move is begun (the target's group is founded, if it is a new one), and then either done or given up. A group
 takes part in one at a time.
@@ -45,7 +45,7 @@ def begin_move(old: ShardMap, shard: ShardId, nodes: tuple[str, ...], reason: st
 
 
 def begin_split(old: ShardMap, shard: ShardId, at: bytes, nodes: tuple[str, ...], reason: str) -> ShardMap:
-    """What a shard has from the place `at` on becomes a shard of its own."""
+    """Starts moving a shard's places from `at` onwards into a new shard."""
     _free(old, shard)
     _check_nodes(old, nodes)
     owned = old.places_of(shard)
@@ -124,7 +124,7 @@ def set_readers(old: ShardMap, shards: Iterable[ShardId], readers: int) -> Shard
 
 
 def set_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
-    """In place of the one for the same keys, if there is any."""
+    """Adds a rule, replacing any rule for the same keys."""
     rules = [other for other in old.rules if not _same_keys(other, rule)]
     since = dict(old.counted_since)
     if isinstance(rule, SubSharded):
@@ -138,7 +138,7 @@ def drop_rule(old: ShardMap, rule: KeyRule) -> ShardMap:
 
 
 def with_settings(old: ShardMap, settings: StoreSettings) -> ShardMap:
-    """What the store shall be from now on; the same map where nothing changes. Nodes that are left out are
+    """Applies new settings; returns the same map if nothing changes. Nodes that are left out are
     leaving, and go once they have nothing."""
     nodes: dict[str, Node] = {}
     for wanted in settings.nodes:
@@ -160,7 +160,7 @@ def with_settings(old: ShardMap, settings: StoreSettings) -> ShardMap:
 
 
 def _with_readers(old: ShardMap, readers: int) -> dict[ShardId, Shard]:
-    """As many as the store shall have; shards that the mitigator gave more keep them."""
+    """Sets the configured number of readers; shards keep extra ones that the mitigator added."""
     if readers == old.readers:
         return old.shards
     return {
@@ -175,7 +175,7 @@ def _with_readers(old: ShardMap, readers: int) -> dict[ShardId, Shard]:
 
 
 def missing(current: ShardMap, settings: StoreSettings) -> str | None:
-    """What the store is not yet, in words; None once it is all that it shall be."""
+    """Describes how the store differs from its desired state; None once it matches."""
     leaving = [name for name, node in current.nodes.items() if node.leaving]
     if leaving:
         return f"{', '.join(leaving)} to give away what {'it has' if len(leaving) == 1 else 'they have'}"
@@ -186,7 +186,7 @@ def missing(current: ShardMap, settings: StoreSettings) -> str | None:
 
 
 def ordered(old: ShardMap, order: MoveOrder) -> ShardMap:
-    """What somebody wants by hand. Raises NotNow."""
+    """Applies a manual order to the map. Raises NotNow."""
     reason = "ordered by hand"
     match order.do:
         case "cancel":
@@ -216,7 +216,7 @@ def settled(old: ShardMap) -> ShardMap:
 
 
 def busy_groups(shard_map: ShardMap) -> frozenset[GroupId]:
-    """Those that take part in a move."""
+    """Returns the groups that take part in a move."""
     return frozenset(group for move in shard_map.moves for group in (move.source_group, move.target_group))
 
 

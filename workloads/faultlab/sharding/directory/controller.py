@@ -24,7 +24,7 @@ from . import changes
 from .maps import Maps, encode_map
 
 MAP_KEY = b"map"
-"""Of the directory's store."""
+"""The map's key in the directory's store."""
 
 OTHER_CHANGE = "another change came first"
 
@@ -33,7 +33,7 @@ Ask = Callable[[GroupId, Kind, bytes, Callable[[Result], None]], None]
 
 
 class Controller:
-    """Of one node; it acts while that leads the directory."""
+    """Drives map changes and moves while this node leads the directory."""
 
     def __init__(self, config: ShardsConfig, maps: Maps, ask: Ask, emitter: EventEmitter) -> None:
         self._config = config
@@ -229,7 +229,7 @@ class Controller:
 
 
 def describe(move: Move) -> str:
-    """For people."""
+    """Returns a human-readable description."""
     match move.kind:
         case "move":
             return f"the move of shard {move.source} to {', '.join(move.nodes)}"

@@ -1,4 +1,4 @@
-"""What all nodes say that they serve, as the directory's leader knows it."""
+"""The load samples of all nodes, collected by the directory's leader."""
 
 from collections import defaultdict
 
@@ -10,19 +10,19 @@ from ..mitigator.contract import NodeSample, ShardSample
 from ..placement.shard_map import ShardId
 
 STALE_S = 2.0
-"""Who has said nothing for so long serves nobody, as far as anybody knows."""
+"""A node that has sent no sample for this long counts as serving nothing."""
 
 _encoder = msgspec.msgpack.Encoder()
 _decoder = msgspec.msgpack.Decoder(NodeSample)
 
 
 def encode_sample(sample: NodeSample) -> bytes:
-    """As nodes send it."""
+    """Encodes a load sample for the wire."""
     return _encoder.encode(sample)
 
 
 def decode_sample(data: bytes) -> NodeSample:
-    """What `encode_sample` made; raises MsgspecError."""
+    """Decodes a load sample; raises MsgspecError."""
     return _decoder.decode(data)
 
 
@@ -37,7 +37,7 @@ class Loads:
         self._samples[sample.node] = now_s, sample
 
     def samples(self, now_s: float) -> list[NodeSample]:
-        """Those that are recent."""
+        """Returns the recent samples."""
         return [sample for at_s, sample in self._samples.values() if now_s - at_s < STALE_S]
 
     def by_shard(self, now_s: float) -> dict[ShardId, float]:
@@ -61,7 +61,7 @@ class Loads:
         return {shard.shard: shard.keys for _, shard in self._shards(now_s) if shard.led}
 
     def leaders(self, now_s: float) -> dict[ShardId, str]:
-        """Who leads each shard, as these say themselves."""
+        """Returns each shard's leader, as reported by the nodes."""
         return {shard.shard: node for node, shard in self._shards(now_s) if shard.led}
 
     def picture(self, now_s: float) -> LoadPicture:

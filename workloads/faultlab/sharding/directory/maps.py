@@ -23,12 +23,12 @@ _frames = msgspec.msgpack.Decoder(tuple[int, bytes])
 
 
 def encode_map(shard_map: ShardMap) -> bytes:
-    """As the directory keeps it, and nodes send it."""
+    """Encodes a map for storage and for the wire."""
     return _encoder.encode(shard_map)
 
 
 def decode_map(data: bytes) -> ShardMap:
-    """What `encode_map` made; raises msgspec.MsgspecError."""
+    """Decodes a map; raises msgspec.MsgspecError."""
     return _maps.decode(data)
 
 
@@ -79,7 +79,7 @@ class Maps:
         return [name for name in self.members_of(group) if name in links and not links[name].connected]
 
     def shard_of_group(self, group: GroupId) -> ShardId:
-        """What the group holds, or is to hold; 0 where the map does not name it."""
+        """Returns the shard that the group holds or will hold; 0 if the map does not name it."""
         current = self.current
         if current is None:
             return 0

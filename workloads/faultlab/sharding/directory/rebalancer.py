@@ -28,7 +28,7 @@ INTERVAL_S = 0.5
 PICTURE_S = 1.0
 KEPT_DECISIONS = 20
 POPULAR_SHARE = 0.1
-"""Of all operations: a key with at least this much is worth mentioning."""
+"""A key with at least this share of all operations is reported."""
 
 
 class Planner(Protocol):
@@ -39,16 +39,16 @@ class Planner(Protocol):
 
     @property
     def hot_spots(self) -> tuple[HotSpot, ...]:
-        """Those that stand."""
+        """Returns the current hot spots."""
         ...
 
     def evaluate(self, now_s: float, shard_map: ShardMap, samples: Sequence[NodeSample]) -> list[Decision]:
-        """What to do now."""
+        """Evaluates the samples and returns the decisions to take now."""
         ...
 
 
 class Rebalancer:
-    """Of one node; it acts while that leads the directory."""
+    """Runs the rebalancing loop while this node leads the directory."""
 
     def __init__(
         self,
@@ -72,7 +72,7 @@ class Rebalancer:
         self._mitigator = None
 
     def advance(self, now_s: float, current: ShardMap) -> None:
-        """For the directory's leader, whenever time passes."""
+        """Runs one iteration; the directory's leader calls it periodically."""
         if now_s >= self._next_picture_s:
             self._next_picture_s = now_s + PICTURE_S
             self._emit_loads(now_s)

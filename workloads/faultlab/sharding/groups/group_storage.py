@@ -18,11 +18,11 @@ Sync: TypeAlias = Callable[[Part | None, Callable[[], None]], None]
 """Makes a part durable, then calls back."""
 
 _ENTRY_BYTES = 24
-"""What an entry takes beside its data, about."""
+"""The approximate overhead of an entry."""
 
 
 class GroupLog(Gathering):
-    """What a group gathers; its size is an estimate, as nobody asks where one group's bytes are."""
+    """Buffers a group's pending writes; its size is only an estimate."""
 
     def __init__(self, group: GroupId, kept: Kept, snapshot: SnapshotMeta) -> None:
         super().__init__({})
@@ -37,7 +37,7 @@ class GroupLog(Gathering):
 
     @property
     def log_bytes(self) -> int:
-        """As far as this group's entries go."""
+        """Returns the size of this group's entries."""
         return self._log_bytes
 
     def begin_behind(self, snapshot: SnapshotMeta) -> None:
@@ -80,7 +80,7 @@ class _NoLock:
 
 
 class GroupStorage(Storage):
-    """As a RaftNode wants it."""
+    """Presents one group's part of the shared log as the storage of a RaftNode."""
 
     def __init__(
         self,
@@ -97,7 +97,7 @@ class GroupStorage(Storage):
         self._sync = sync
 
     def start_sync(self, disk: DiskQueue, done: Callable[[], None]) -> None:
-        """With what the node's other groups have gathered."""
+        """Starts a sync that also covers the pending writes of the node's other groups."""
         del disk
         self._sync(self._log.take_part(), done)
 

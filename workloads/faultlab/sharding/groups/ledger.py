@@ -1,4 +1,4 @@
-"""What the log of a node adds up to: for each of its groups the entries, the hard state, who founded it.
+"""The state that a node's log replays to: each group's entries, hard state and founding members.
 
 The node's log is a log of raft/storage/, whose entries are batches: each a list of `Part`, made durable by
 one sync. A group's own snapshots are files of its own; the node's are a list of parts again, those that the
@@ -24,13 +24,13 @@ class Founding(msgspec.Struct, frozen=True, array_like=True):
     """How a group began."""
 
     version: int
-    """Of the map that says so: only a later one may end the group."""
+    """The version of the map that created the group; only a later one may end it."""
     members: Configuration
     """Empty if the node joined as a replacement; its id in the group is then `name#version`."""
 
 
 class Part(msgspec.Struct, frozen=True, array_like=True):
-    """What one group has to make durable."""
+    """One group's pending durable writes."""
 
     group: GroupId
     body: GroupBody = GroupBody()
@@ -38,7 +38,7 @@ class Part(msgspec.Struct, frozen=True, array_like=True):
     ended: bool = False
     """The node is no member of the group any more."""
     version: int = 0
-    """Of the map that ended it."""
+    """The version of the map that ended it."""
 
 
 class Kept:
@@ -58,12 +58,12 @@ class Kept:
 
 
 class Ledger(dict[GroupId, Kept]):
-    """By the groups' numbers."""
+    """The replayed state of every group, by group number."""
 
     def __init__(self) -> None:
         super().__init__()
         self.last_end: Part | None = None
-        """Of the groups that the node has given up, the one that the latest map ended."""
+        """The group that this node gave up with the highest map version."""
 
     def take(self, parts: Iterable[Part]) -> None:
         """Applies a batch. Raises ValueError for one that does not follow."""
@@ -101,7 +101,7 @@ def encode_batch(parts: list[Part]) -> bytes:
 
 
 def decode_batch(data: bytes) -> list[Part]:
-    """What `encode_batch` made; raises BadState for anything else."""
+    """Decodes the output of `encode_batch`; raises BadState for anything else."""
     try:
         return _batch.decode(data)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:

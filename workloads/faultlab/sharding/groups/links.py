@@ -25,7 +25,7 @@ ADDRESSED = -2
 """`[group, sender, recipient, payload]`, where one of the two Raft ids is not just its node's name."""
 
 MAX_FRAME_BYTES = 4 * 1024 * 1024
-"""What would make a frame longer goes in the next one."""
+"""Messages that would make a frame longer go into the next one."""
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list[int | bytes]).decode
@@ -33,7 +33,7 @@ _addressed = msgspec.msgpack.Decoder(tuple[GroupId, NodeId, NodeId, bytes])
 
 
 class _Outbox:
-    """What goes to one peer with this turn."""
+    """Messages queued for one peer in this iteration of the event loop."""
 
     __slots__ = ("bulk", "urgent")
 
@@ -51,7 +51,7 @@ class GroupLinks:
         self._outboxes: dict[str, _Outbox] = {}
 
     def of(self, group: GroupId, sender: NodeId) -> "GroupPeers":
-        """What a group's node is given for its peers."""
+        """Returns a group's view of its peers."""
         return GroupPeers(_LinksById(partial(GroupLink, self, group, sender)))
 
     def link(self, peer: str) -> Link | None:
@@ -59,7 +59,7 @@ class GroupLinks:
         return self._links.get(peer)
 
     def outbox(self, peer: str) -> _Outbox:
-        """To be sent at the end of this turn."""
+        """Returns the queue that is sent at the end of this iteration of the event loop."""
         outbox = self._outboxes.get(peer)
         if outbox is None:
             if not self._outboxes:
@@ -82,7 +82,7 @@ class GroupLinks:
 
 
 class GroupLink:
-    """From one group's member to another: as runtime/host.py's Link."""
+    """A `Link` between two members of one group."""
 
     __slots__ = ("_group", "_ids", "_links", "_peer")
 
@@ -94,22 +94,22 @@ class GroupLink:
 
     @property
     def connected(self) -> bool:
-        """As Link.connected."""
+        """Whether the link to the peer's node is up."""
         link = self._links.link(self._peer)
         return link is not None and link.connected
 
     def send_urgent(self, channel: int, payload: bytes) -> None:
-        """As Link.send_urgent. There is one channel: groups pass on no requests."""
+        """Queues an urgent message. There is one channel: groups pass on no requests."""
         del channel
         self._links.outbox(self._peer).urgent += self._part(payload)
 
     def send_bulk(self, channel: int, payload: bytes) -> None:
-        """As Link.send_bulk."""
+        """Queues a bulk message."""
         del channel
         self._links.outbox(self._peer).bulk += self._part(payload)
 
     def send_request(self, channel: int, payload: bytes) -> bool:
-        """As Link.send_request: never sent, for the router does that (router/)."""
+        """Sends nothing, because the router forwards requests (router/)."""
         del channel, payload
         return False
 
@@ -140,7 +140,7 @@ class _LinksById(Mapping[NodeId, Link]):
 
 
 class GroupPeers:
-    """As runtime/host.py's Peers: a group's nodes never change."""
+    """The `Peers` of one group, whose nodes never change."""
 
     def __init__(self, links: Mapping[str, Link]) -> None:
         self.links = links
@@ -172,7 +172,7 @@ def read_addressed(data: bytes) -> tuple[GroupId, NodeId, NodeId, bytes]:
 
 
 def _cut(parts: list[int | bytes]) -> Iterator[list[int | bytes]]:
-    """In frames of about MAX_FRAME_BYTES, or of one message that is longer."""
+    """Splits messages into frames of about MAX_FRAME_BYTES; a longer message gets its own frame."""
     begin = size = 0
     for at in range(1, len(parts), 2):
         length = len(parts[at])  # type: ignore[arg-type]

@@ -25,7 +25,7 @@ from .shared_log import SharedLog
 
 
 class Shared(NamedTuple):
-    """What the groups of a node have in common."""
+    """Resources shared by all groups of a node."""
 
     node: str
     log: SharedLog
@@ -35,7 +35,7 @@ class Shared(NamedTuple):
     disk: DiskQueue
     rng: random.Random
     settings: RaftConfig
-    """Of every group; its members and priorities do not matter."""
+    """The settings of every group; its members and priorities do not matter."""
     on_broken: Callable[[BaseException], None]
     core_settings: Callable[[CoreConfig], CoreConfig] = lambda config: config
     """For the simulator: other sizes than a process has."""
@@ -45,7 +45,7 @@ class GroupMember:
     """A member that runs."""
 
     def __init__(self, group: GroupId, shared: Shared, store: KeyValueStore, watch: EventReporter) -> None:
-        """Of a group that the node's log has. Raises StorageError, or BadState."""
+        """Opens a group that exists in the node's log. Raises StorageError, or BadState."""
         self.group = group
         self.store = store
         self._priorities: dict[str, int] = {}
@@ -77,7 +77,7 @@ class GroupMember:
 
     @property
     def leader(self) -> str | None:
-        """Who does, as far as this node knows."""
+        """Returns the group's leader, as far as this node knows."""
         leader = self.node.core.leader
         return None if leader is None else name_of(leader)
 
@@ -88,7 +88,7 @@ class GroupMember:
         return member_id in core.configuration_at(core.commit).voters
 
     def prefer(self, leader: str) -> None:
-        """Who is to lead, as soon as that one can."""
+        """Sets the preferred leader, which takes over as soon as it can."""
         if self._priorities.keys() != {leader}:
             self._priorities.clear()
             self._priorities[leader] = 1

@@ -38,11 +38,11 @@ from .ledger import Founding, Ledger, Part, decode_batch, encode_batch, frame, r
 GROUPS = "groups"
 """In the node's directory: a folder for each group's snapshots."""
 _TERM = 1
-"""Of all entries of the node's log: nobody votes on it."""
+"""The term of all entries of the node's log: nobody votes on it."""
 
 
 class SharedLogSettings(msgspec.Struct, frozen=True):
-    """What a deployment may want otherwise."""
+    """Tunable settings of the shared log."""
 
     segment_bytes: int = 16 * 1024 * 1024
     snapshot_bytes: int = 64 * 1024 * 1024
@@ -91,7 +91,7 @@ class SharedLog:
 
     @property
     def log_bytes(self) -> int:
-        """What the log takes."""
+        """Returns the size of the log."""
         return self._storage.log_bytes
 
     @property
@@ -100,7 +100,7 @@ class SharedLog:
         return {group: kept.founding for group, kept in self._ledger.items()}
 
     def add_peer(self, peer: str, uuid: str) -> None:
-        """As `Storage.add_peer`; goes with the next sync, which is soon."""
+        """Records a peer's identity; the next sync, which follows soon, persists it."""
         self._storage.add_peer(peer, uuid)
         self.sync(None, _nothing)
 

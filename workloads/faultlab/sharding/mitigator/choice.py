@@ -15,7 +15,7 @@ from .picture import Picture
 MOST_COST = 50.0
 """For a relief of one mean: another leader for a shard is worth its while for a fiftieth."""
 LEAST_PART = 0.2
-"""Of what is too much: what leaves something behind, as a rule or a new shard, must take off so much."""
+"""A cure that leaves a rule or a new shard behind must remove this share of the excess load."""
 
 _WORDS: dict[Cure, str] = {
     "move": "moving shards",
@@ -79,7 +79,7 @@ def describe(spot: HotSpot) -> str:
 def _helpful(
     spot: HotSpot, picture: Picture, settings: Mitigation, cures: Iterable[Cure]
 ) -> list[tuple[Proposal, float]]:
-    """What these cures propose, with the relief, where that is worth the cost."""
+    """Returns the proposals of these cures that are worth their cost, each with its relief."""
     heat = picture.heat(spot.node)
     found = []
     for cure in cures:

@@ -1,4 +1,4 @@
-"""What the mitigator is told, and what it answers.
+"""The mitigator's inputs and outputs.
 
 Each node measures the shards that it leads (meter.py) and sends a `NodeSample` to the directory's leader
 twice a second. That one asks the mitigator, which looks at the samples of all nodes and the map, and answers
@@ -24,13 +24,13 @@ class KeySample(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ShardSample(msgspec.Struct, frozen=True, array_like=True):
-    """What one node has served of one shard over the last seconds."""
+    """The load that one node served for one shard over the last seconds."""
 
     shard: ShardId
     reads: float
     writes: float
     data_bytes: float
-    """Of keys and values that were written or read."""
+    """The bytes of keys and values that were written or read."""
     cpu: float
     """The share of a core that its operations took, by estimate."""
     keys: int
@@ -56,7 +56,7 @@ class NodeSample(msgspec.Struct, frozen=True, array_like=True):
     refused: float
     """For want of capacity."""
     shards: tuple[ShardSample, ...]
-    """Those that it leads, and others of which it served something."""
+    """The shards that the node leads, and others that it served requests for."""
 
 
 class LeadElsewhere(NamedTuple):
@@ -74,7 +74,7 @@ class MoveShard(NamedTuple):
 
 
 class SplitShard(NamedTuple):
-    """What lies from the place `at` on becomes a shard of its own, on these nodes."""
+    """Moves the places from `at` onwards into a new shard on these nodes."""
 
     shard: ShardId
     at: bytes
@@ -111,7 +111,7 @@ Action: TypeAlias = LeadElsewhere | MoveShard | SplitShard | MergeShard | SetRea
 
 
 class HotSpot(NamedTuple):
-    """What is wrong."""
+    """A detected hot spot and its cause."""
 
     kind: HotSpotKind
     where: str
@@ -121,9 +121,9 @@ class HotSpot(NamedTuple):
     node: str
     """That is too hot."""
     shard: ShardId | None = None
-    """Of `range`, `key` and `frontier`: where the load lies."""
+    """For `range`, `key` and `frontier`: where the load lies."""
     key: bytes | None = None
-    """Of `key`; of `frontier` the highest that there is."""
+    """The hot key; for `frontier`, the highest key."""
 
 
 class Decision(NamedTuple):

@@ -1,4 +1,4 @@
-"""Where it is hot, and what makes it so: one key, new keys that come in order, one shard, or all together.
+"""Finds hot spots and their cause: one key, sequential new keys, one shard, or the overall load.
 
 A node is too hot on the whole; the kind says what most of its load has in common, and so which cures come
 into question (cures/).
@@ -19,7 +19,7 @@ def hot_spots(picture: Picture, hot_at: float) -> list[HotSpot]:
 
 
 def explain(picture: Picture, node: str) -> HotSpot:
-    """What makes this node as hot as it is."""
+    """Finds the cause of this node's high load."""
     heat, shards = picture.seen_heat(node), picture.led_by(node)
     most = MOST * picture.seen[node]
     keys = [(key.reads + key.writes, key.key, shard) for shard in shards for key in picture.hot_keys(shard)]

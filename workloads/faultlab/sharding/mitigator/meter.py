@@ -1,4 +1,4 @@
-"""What a node measures of the shards that it leads, and of others for which it answers reads.
+"""Measures the load on the shards that a node leads or serves reads for.
 
 `count` is called for every operation, so it mostly counts down: with little to do every operation is looked
 at, with more one in so many, at random distances, and about 1,000 a second. With n looked at in the window, a
@@ -27,7 +27,7 @@ KEYS = 128
 HOT_KEYS = 8
 """That are told of a shard."""
 HOT_SHARE = 0.01
-"""Of the node's load: keys with less are not told."""
+"""Keys with a smaller share of the node's load are not reported."""
 LONGEST_KEY = 1024
 """In bytes: longer ones are never told as hot, and only their beginnings tell where load lies."""
 ENOUGH = 20
@@ -88,8 +88,8 @@ class Meter:
             self.record(shard, key, place, reads, size)
 
     def is_due(self) -> bool:
-        """In place of `count`, where it costs something to know what that wants: one more operation was
-        served. True: this one is to be told to `record` at once."""
+        """Counts one operation; replaces `count` where its arguments are costly to compute. True: this one is
+        to be told to `record` at once."""
         self._skip -= 1
         return not self._skip
 
@@ -122,7 +122,7 @@ class Meter:
         return self._latest
 
     def record(self, shard: ShardId, key: bytes, place: bytes, reads: bool, size: int) -> None:
-        """What `count` would have been told of an operation that `is_due`."""
+        """Records the details of an operation for which `is_due` returned True."""
         now = self._slice
         tally = now.shards.get(shard)
         if tally is None:
@@ -216,7 +216,7 @@ def _shard_sample(
 
 
 def _most_ahead(tallies: list[_Tally]) -> tuple[int, bytes | None]:
-    """Of the series that grows most: its writes beyond the end, and the highest."""
+    """Returns the fastest-growing series' writes beyond the end, and its highest key."""
     series: dict[bytes, tuple[int, bytes]] = {}
     for tally in tallies:
         for name, (ahead, highest) in tally.ahead.items():

@@ -36,7 +36,7 @@ class _Case:
     """One hot node, and what was tried."""
 
     found: HotSpot
-    """As it was told first. What makes most of the heat may change while it is being cured."""
+    """The hot spot as first reported. What makes most of the heat may change while it is being cured."""
     spot: HotSpot
     since_s: float
     heat: float
@@ -68,12 +68,12 @@ class Mitigator:
 
     @property
     def hot_spots(self) -> tuple[HotSpot, ...]:
-        """Those that stand, the hottest first. One keeps its kind and its name until it is over."""
+        """Returns the current hot spots, hottest first. One keeps its kind and its name until it is over."""
         cases = sorted(self._cases.values(), key=lambda case: -case.spot.heat)
         return tuple(case.found._replace(heat=case.spot.heat) for case in cases)
 
     def evaluate(self, now_s: float, shard_map: ShardMap, samples: Iterable[NodeSample]) -> list[Decision]:
-        """What to do now. Mostly nothing."""
+        """Evaluates the samples and returns the decisions to take now. Mostly nothing."""
         if self.settings.mode == "off":
             self._cases.clear()
             return []
@@ -93,7 +93,7 @@ class Mitigator:
         return decisions or self._undo(now_s, picture)
 
     def _find(self, now_s: float, picture: Picture) -> None:
-        """Who is hot, and who is no longer."""
+        """Updates which nodes are hot."""
         hot = {spot.node: spot for spot in hot_spots(picture, self.settings.hot_at)}
         self._hot_since_s = {node: self._hot_since_s.get(node, now_s) for node in hot}
         for node, spot in hot.items():
@@ -106,7 +106,7 @@ class Mitigator:
                 del self._cases[node]
 
     def _judge(self, now_s: float) -> None:
-        """Where all that was ordered shows by now: has it helped?"""
+        """Checks whether a cure helped, once all its orders show in the samples."""
         for node, case in self._cases.items():
             if self._orders.has(case.actions):
                 continue

@@ -1,4 +1,4 @@
-"""What was done against heat and is no longer needed.
+"""Finds mitigations that are no longer needed.
 
 That is the case where for a minute the nodes would have been cool without it, or it has hardly had any load.
 New keys that were scattered stay so, since their places depend on it; a counter in parts is still added up,
@@ -36,11 +36,12 @@ class Normal:
         self._idle_since_s: dict[Action, float] = {}
 
     def learn(self, shard: ShardId, new: ShardId) -> None:
-        """It was split for its heat, and this is the new one."""
+        """Records the new shard that splitting a hot shard created."""
         self._split_from[new] = shard
 
     def evaluate(self, now_s: float, picture: Picture, cool_at: float, readers: int) -> list[Relief]:
-        """What has not been needed for FOR_S. `readers`: so many followers of each shard read anyway."""
+        """Returns the mitigations that have not been needed for FOR_S. `readers`: so many followers of each
+        shard read anyway."""
         shards = picture.map.shards
         self._split_from = {
             new: shard
@@ -106,6 +107,6 @@ def _cures(picture: Picture, readers: int, split_from: Mapping[ShardId, ShardId]
 
 
 def _gathered(picture: Picture, shard: ShardId, load: float) -> dict[str, float]:
-    """What changes when load that all nodes have alike goes to the shard's leader."""
+    """Returns the change in load if evenly spread load goes back to the shard's leader."""
     leader = picture.leaders.get(shard)
     return {} if leader is None else {node: -more for node, more in picture.spread(leader, load).items()}

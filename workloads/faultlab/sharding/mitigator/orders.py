@@ -1,4 +1,4 @@
-"""What has been ordered and does not show in the samples yet.
+"""Tracks orders whose effect does not show in the samples yet.
 
 Samples look back over some seconds, and places need time to pass from group to group. Until both are over the
 load that an order will shift is counted where it goes, so that no heat is cured twice. Moves that others have
@@ -42,7 +42,7 @@ class Order(msgspec.Struct):
     given_s: float
     shows_after_s: float = 0.0
     move: Move | None = None
-    """As the map shows it while it is under way."""
+    """The move in the map, while it is under way."""
     done_s: float | None = None
     shards: set[ShardId] = msgspec.field(default_factory=set)
 
@@ -149,7 +149,7 @@ def _is_of(move: Move, action: Action | None) -> bool:
 
 
 def _expected(move: Move, picture: Picture) -> Iterator[tuple[str, float]]:
-    """What a move shifts: all load of a shard, or half of it."""
+    """Estimates the load that a move shifts: all of a shard's, or half."""
     shard, leader = picture.shards.get(move.source), picture.leaders.get(move.source)
     to = picture.leaders.get(move.target) if move.kind == "merge" else move.nodes[0]
     if shard is not None and leader is not None and to is not None and to != leader:

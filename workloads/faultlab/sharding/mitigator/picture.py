@@ -33,10 +33,10 @@ class Picture:
         self.busy: set[ShardId] = set()
         """Shards that are being changed, or were a moment ago."""
         self.shards: dict[ShardId, ShardSample] = {}
-        """As their leaders told them, with what these refused."""
+        """The leaders' samples, including the load that they refused."""
         self.leaders: dict[ShardId, str] = {}
         self.rules: list[KeyRule] = []
-        """Of the map, with those that are ordered."""
+        """The map's rules, and those that were ordered."""
         self.cached: set[bytes] = set()
         self.in_parts: set[bytes] = set()
         for rule in shard_map.rules:
@@ -51,7 +51,7 @@ class Picture:
         weights = {name: nodes[name].capacity or usual for name in self.seen}
         total, weight = sum(self.seen.values()), sum(weights.values())
         self.fair = {name: total * weights[name] / weight for name in self.seen}
-        """What each node would have if all were equally hot."""
+        """Each node's load if all were equally hot."""
 
     def expect(self, shift: Mapping[str, float], busy: Collection[ShardId] = ()) -> None:
         """So much load will come to nodes, or go, and these shards are not to be touched meanwhile."""
@@ -61,7 +61,7 @@ class Picture:
                 self.expected[node] = max(0.0, self.expected[node] + load)
 
     def know(self, rule: KeyRule) -> None:
-        """It holds, or will."""
+        """Records a rule that is or will be in force."""
         self.rules.append(rule)
         if isinstance(rule, Cached):
             self.cached.add(rule.key)
@@ -69,11 +69,11 @@ class Picture:
             self.in_parts.add(rule.key)
 
     def heat(self, node: str, more: float = 0.0) -> float:
-        """As expected, with so much more load."""
+        """Returns the expected heat with this much additional load."""
         return self._heat(node, self.expected[node] + more)
 
     def seen_heat(self, node: str) -> float:
-        """As it is now."""
+        """Returns the currently measured heat."""
         return self._heat(node, self.seen[node])
 
     def hottest_after(self, node: str, shift: Mapping[str, float]) -> float:
@@ -97,20 +97,20 @@ class Picture:
         return sorted(led, key=lambda shard: -(shard.reads + shard.writes))
 
     def free(self, node: str) -> list[ShardSample]:
-        """Of these, those about which something may be done now."""
+        """Returns the shards that the node leads and that may be acted on now."""
         return [shard for shard in self.led_by(node) if shard.shard not in self.busy]
 
     def spread(self, node: str, load: float) -> dict[str, float]:
-        """What changes if load that this node has goes to all nodes alike, as commands arrive."""
+        """Returns the change in load if this node's load is spread over all nodes, as commands arrive."""
         part = load / len(self.seen)
         return {name: part - load if name == node else part for name in self.seen}
 
     def with_leader(self, shard: ShardSample) -> float:
-        """What of its load goes where its leader goes: not what any node answers."""
+        """Returns the load that moves with the shard's leader, excluding what any node answers."""
         return shard.reads + shard.writes - sum(key.reads for key in shard.hot if key.key in self.cached)
 
     def hot_keys(self, shard: ShardSample) -> list[KeySample]:
-        """Those about which nothing is done yet, the heaviest first."""
+        """Returns the hot keys without a mitigation, heaviest first."""
         return [
             KeySample(key.key, 0.0, key.writes) if key.key in self.cached else key
             for key in shard.hot
@@ -118,7 +118,7 @@ class Picture:
         ]
 
     def shard_of(self, key: bytes) -> ShardId:
-        """Where the key lies."""
+        """Returns the key's shard."""
         regions = self.map.regions
         return regions[
             bisect_right(regions, self.map.space.place(key), key=lambda each: each.start) - 1

@@ -31,13 +31,13 @@ MAX_BACK_OFFS = 5
 
 
 class Restraint:
-    """What was done, as far as it matters for what may be done now."""
+    """Remembers past actions in order to rate-limit new ones."""
 
     def __init__(self) -> None:
         self._moves: deque[float] = deque()
         self._moved_s: dict[ShardId, float] = {}
         self._taken_back_by: dict[Hashable, float] = {}
-        """What would take back something, and when that was done."""
+        """The time of each action, keyed by the action that would undo it."""
         self._reversed_s = -REVERSAL_S
         self._barred: dict[tuple[str, Cure], tuple[float, int]] = {}
         """By node: until when, and how often it did not help."""
@@ -64,7 +64,8 @@ class Restraint:
         return done_s is not None and now_s - done_s < REVERSAL_S
 
     def did(self, action: Action, now_s: float, before: str | int | None) -> None:
-        """It was decided. `before`: who has led the shard so far, or how many of its followers have read."""
+        """Records a decision. `before`: who has led the shard so far, or how many of its followers have
+        read."""
         if self.takes_back(action, now_s):
             self._reversed_s = now_s
         if _places(action):

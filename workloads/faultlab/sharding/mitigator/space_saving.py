@@ -41,7 +41,7 @@ class SpaceSaving(Generic[Item]):
 
     @property
     def floor(self) -> float:
-        """What an item that is not held has at most."""
+        """Returns an upper bound for the weight of any untracked item."""
         if len(self._counts) < self._counters:
             return 0
         while True:

@@ -6,12 +6,12 @@ LONGEST = 40
 
 
 def part(share: float) -> str:
-    """Of a whole."""
+    """Formats a share of a whole."""
     return "half" if 0.45 <= share <= 0.55 else f"{min(share, 1.0):.0%}"
 
 
 def heat(means: float) -> str:
-    """Of a node."""
+    """Formats a node's heat."""
     return f"{means:.1f} times the mean"
 
 
@@ -23,5 +23,5 @@ def key(name: bytes) -> str:
 
 
 def shard(number: ShardId) -> str:
-    """As people call it."""
+    """Formats a shard's name."""
     return f"shard {number}"

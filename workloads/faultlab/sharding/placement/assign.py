@@ -31,7 +31,7 @@ def assign(
     before: Mapping[ShardId, Sequence[str]] | None = None,
     loads: Mapping[ShardId, float] | None = None,
 ) -> Placement:
-    """Where each shard shall be. `loads`: in any unit; a shard that is not named there has none. With fewer
+    """Assigns each shard to nodes. `loads`: in any unit; a shard that is not named there has none. With fewer
     nodes than replicas each shard is on all of them."""
     staying = {name: node for name, node in nodes.items() if not node.leaving}
     before = before or {}
@@ -86,8 +86,8 @@ class _Holders:
             self._add(shard, target)
 
     def _step(self, wanting: Collection[str]) -> tuple[ShardId, str, str] | None:
-        """Who has two more than the share must give, who has less must take; when there are no more of one
-        kind, those that are nearest to it are asked."""
+        """Nodes two above their share must give and nodes below it must take; when one kind runs out, the
+        nodes nearest to it are used."""
         if not self.held:
             return None
         number = {name: len(shards) for name, shards in self.held.items()}

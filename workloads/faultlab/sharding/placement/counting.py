@@ -11,7 +11,8 @@ from .space import SLOTS
 
 
 def count(shard_map: ShardMap, keys: Sequence[bytes]) -> Counter[ShardId]:
-    """By shard. Python itself looks at no key by itself, but for those that are hashed in part."""
+    """Counts the keys of each shard. Python itself looks at no key by itself, but for those that are hashed
+    in part."""
     find, found = shard_map.finder(), Counter[ShardId]()
     if shard_map.space.kind == "keys":
         starts = [region.start for region in shard_map.regions]

@@ -1,4 +1,4 @@
-"""Where to cut an order of keys that nobody has seen yet: as if they were made of digits and small letters.
+"""Guesses split points for unseen keys, assuming that they consist of digits and lower-case letters.
 
 A guess and no more: splits by load or by a sample of keys put right what it gets wrong.
 """
@@ -20,7 +20,7 @@ def cuts(start: bytes, end: bytes | None, parts: int, alphabet: bytes = LETTERS)
 
 
 def beginning(one: bytes, other: bytes) -> bytes:
-    """What two keys have in common."""
+    """Returns the common prefix of two keys."""
     alike = takewhile(lambda pair: pair[0] == pair[1], zip(one, other, strict=False))
     return one[: sum(1 for _ in alike)]
 

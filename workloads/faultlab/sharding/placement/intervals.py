@@ -9,7 +9,7 @@ from typing import NamedTuple, TypeAlias
 
 
 class Interval(NamedTuple):
-    """From `start` on, up to but without `end`; None: to the end of everything."""
+    """The half-open interval from `start` to `end`; an `end` of None is unbounded."""
 
     start: bytes = b""
     end: bytes | None = None
@@ -32,7 +32,7 @@ def holds(intervals: Intervals, place: bytes) -> bool:
 
 
 def union(*many: Iterable[Interval]) -> Intervals:
-    """What lies in any of them."""
+    """Returns the places in any of the intervals."""
     merged: list[Interval] = []
     for start, end in sorted((each for intervals in many for each in intervals), key=_start):
         if end is not None and start >= end:
@@ -46,7 +46,7 @@ def union(*many: Iterable[Interval]) -> Intervals:
 
 
 def intersection(one: Intervals, other: Intervals) -> Intervals:
-    """What lies in both."""
+    """Returns the places in both."""
     common, a, b = [], 0, 0
     while a < len(one) and b < len(other):
         start = max(one[a].start, other[b].start)
@@ -60,7 +60,7 @@ def intersection(one: Intervals, other: Intervals) -> Intervals:
 
 
 def difference(one: Intervals, other: Intervals) -> Intervals:
-    """What lies in `one` and not in `other`."""
+    """Returns the places in `one` but not in `other`."""
     starts = [b"", *(piece.end for piece in other if piece.end is not None)]
     ends = [*(piece.start for piece in other), None][: len(starts)]
     gaps = (Interval(start, end) for start, end in zip(starts, ends, strict=True))

@@ -33,7 +33,7 @@ def changes_of_leader(
     members: Mapping[ShardId, Sequence[str]],
     scale: Scale,
 ) -> list[tuple[ShardId, str]]:
-    """What evens the load without any copying: one shard and its new leader after the other. Whoever does
+    """Finds leader changes, one shard at a time, that even out the load without copying. Whoever does
     only the first and asks again comes to an end as well."""
     leads = _Leads(members, scale)
     for shard, leader in leaders.items():
@@ -42,7 +42,7 @@ def changes_of_leader(
 
 
 class _Leads:
-    """Who leads what, while this is being changed."""
+    """A working copy of which node leads which shard."""
 
     def __init__(self, members: Mapping[ShardId, Sequence[str]], scale: Scale) -> None:
         self.members, self._scale = members, scale
@@ -51,11 +51,11 @@ class _Leads:
         self._led = dict.fromkeys(scale.size, 0.0)
 
     def heat(self, name: str) -> float:
-        """What a node leads, by what it can serve."""
+        """Returns the load that a node leads, relative to its capacity."""
         return self._led[name] / self._scale.size[name]
 
     def give(self, shard: ShardId, to: str) -> None:
-        """From now on this node leads the shard."""
+        """Makes this node the shard's leader."""
         if (old := self.of.get(shard)) is not None:
             self._by[old].remove(shard)
             self._led[old] -= self._scale.weights[shard]

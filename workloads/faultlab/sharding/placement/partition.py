@@ -18,7 +18,7 @@ from .shard_map import MAX_GROUPS, Node, Region, Shard, ShardId, ShardMap
 from .space import PLACES, SLOTS, Space
 
 MAX_VIRTUAL_NODES = 1000
-"""Of each shard: more would not make shares more alike, as they are of whole slots."""
+"""The limit per shard: more would not even out the shares, which consist of whole slots."""
 TURNS = 16
 """How often each shard has its turn in a new directory. More would only make the map longer."""
 
@@ -67,7 +67,7 @@ def space_of(partitioning: Partitioning) -> Space:
 def first_regions(
     partitioning: Partitioning, shards: int, sample: Iterable[bytes] = ()
 ) -> tuple[Region, ...]:
-    """Who owns what at the beginning; of any number of shards."""
+    """Returns the initial regions for any number of shards."""
     if partitioning.type != "range" and partitioning.split_points:
         raise PlacementError(
             f"splitPoints: they are for `type: range`, not {partitioning.type}; leave them out, or write that"
@@ -86,7 +86,7 @@ def first_regions(
 
 
 def _regions(owners: Sequence[ShardId]) -> tuple[Region, ...]:
-    """From the owner of each slot."""
+    """Builds regions from the owner of each slot."""
     begins = [slot for slot in range(SLOTS) if slot == 0 or owners[slot] != owners[slot - 1]]
     return tuple(Region(PLACES[slot] if slot else b"", owners[slot]) for slot in begins)
 
@@ -145,7 +145,7 @@ def _fill_up(points: Sequence[bytes], shards: int) -> list[bytes]:
 
 
 def quantiles(keys: Sequence[bytes], parts: int) -> list[bytes]:
-    """Where to cut so that each part has as many of these keys, which are in order, each once. The points are
+    """Returns split points that divide these sorted, distinct keys into equal parts. The points are
     as short as can be. Fewer where there are fewer keys."""
     cut = sorted({len(keys) * part // parts for part in range(1, parts)} - {0})
     return [keys[at][: len(beginning(keys[at - 1], keys[at])) + 1] for at in cut]

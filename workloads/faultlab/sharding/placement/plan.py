@@ -1,4 +1,4 @@
-"""What has to move: between two maps, when nodes join or leave, and when a shard is to be split.
+"""Plans moves: between two maps, when nodes join or leave, and when a shard is split.
 
 Who directs a store asks `rebalance` whenever nothing is under way, and does the first of what it says, or the
 first few at once:
@@ -54,8 +54,8 @@ def plan(old: ShardMap | Placement, new: ShardMap | Placement) -> tuple[Step, ..
 def rebalance(
     shard_map: ShardMap, loads: Mapping[ShardId, float] | None = None, replicas: int | None = None
 ) -> tuple[LeadElsewhere | MoveShard, ...]:
-    """What is left to do for nodes that joined, leave or are gone, the least first. Nothing while places are
-    under way. `replicas`: as many as now, if not said.
+    """Returns the remaining moves for nodes that joined, are leaving or are gone, smallest first. Nothing
+    while places are under way. `replicas`: as many as now, if not said.
 
     Leaders are changed once all shards are where they shall be, as each that moves gets the best leader."""
     nodes = {name: node for name, node in shard_map.nodes.items() if not node.leaving}

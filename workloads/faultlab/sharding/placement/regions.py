@@ -1,4 +1,4 @@
-"""What changes hands between two divisions of the same order, and a division after places have passed."""
+"""Compares two divisions of the key space, and applies transfers of places to a division."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -37,7 +37,7 @@ def joined(regions: Sequence[Region]) -> Regions:
 
 
 def passages(old: Sequence[Region], new: Sequence[Region]) -> tuple[PassPlaces, ...]:
-    """What has another owner in the new division than in the old one."""
+    """Returns the places whose owner differs between the old and the new division."""
     found: defaultdict[tuple[ShardId, ShardId], list[Interval]] = defaultdict(list)
     owner = {region.start: region.shard for region in old}
     owns = {region.start: region.shard for region in new}

@@ -13,11 +13,11 @@ from typing import NamedTuple
 
 RING_BITS = 64
 _POINTS_OF_A_HASH = 8
-"""Of 512 bits."""
+"""The ring points taken from one 512-bit hash."""
 
 
 def position(name: bytes) -> int:
-    """Where on the ring a point or a key of this name lies."""
+    """Returns the ring position of a point or key with this name."""
     return int.from_bytes(hashlib.blake2b(name, digest_size=RING_BITS // 8).digest())
 
 

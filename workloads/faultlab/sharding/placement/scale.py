@@ -1,4 +1,4 @@
-"""What a shard weighs and what a node can carry, once the loads are known; until then all are alike."""
+"""Shard weights and node capacities; all are equal until the loads are known."""
 
 from collections.abc import Iterable, Mapping
 
@@ -7,7 +7,7 @@ from .shard_map import Node, ShardId
 BOUND = 1.1
 """Loads are never equal: no node need have less than so many times the mean."""
 GAIN = 0.01
-"""What makes a node less busy by a smaller share of the mean is not worth a change."""
+"""A change that relieves a node by a smaller share of the mean is not worth making."""
 
 
 class Scale:

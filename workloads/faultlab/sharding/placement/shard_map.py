@@ -22,7 +22,7 @@ MAX_GROUPS = 64
 """Shards of one store, with those that are just being made."""
 
 ShardId: TypeAlias = int
-"""What people call a shard; it stays when the shard moves."""
+"""A shard's public number, which it keeps when it moves."""
 GroupId: TypeAlias = int
 """One Raft group: its nodes never change, and no number is used twice. 0 is the directory's. A shard that
 moves to other nodes goes on in another group."""
@@ -49,13 +49,13 @@ class Replacement(msgspec.Struct, frozen=True):
     disk: str
     """The uuid of the new one."""
     version: int
-    """Of the map that admitted it."""
+    """The version of the map that admitted it."""
     last_group: GroupId
     """An earlier disk may have voted in groups up to this one."""
 
 
 class Shard(msgspec.Struct, frozen=True):
-    """Where one shard is."""
+    """The placement of one shard."""
 
     group: GroupId
     nodes: tuple[str, ...]
@@ -65,7 +65,7 @@ class Shard(msgspec.Struct, frozen=True):
 
 
 class Region(msgspec.Struct, frozen=True, array_like=True):
-    """From `start` on, up to the next region's, places belong to `shard`."""
+    """Assigns the places from `start` up to the next region to `shard`."""
 
     start: bytes
     shard: ShardId
@@ -80,11 +80,11 @@ class Move(msgspec.Struct, frozen=True):
     shard that is there."""
     source: ShardId
     target: ShardId
-    """Of `move` the same."""
+    """The receiving shard; for `move`, the same as the source."""
     source_group: GroupId
     target_group: GroupId
     nodes: tuple[str, ...]
-    """Of the target group."""
+    """The nodes of the target group."""
     places: tuple[Interval, ...]
     reason: str = ""
     """In a sentence."""
@@ -118,7 +118,7 @@ class Scattered(msgspec.Struct, frozen=True, tag="scattered"):
 
 
 KeyRule: TypeAlias = SubSharded | Cached | Scattered
-"""What nodes do otherwise with some keys."""
+"""A rule that changes how nodes handle some keys."""
 
 
 class ShardMap(msgspec.Struct, frozen=True):
@@ -140,7 +140,7 @@ class ShardMap(msgspec.Struct, frozen=True):
     last_group: GroupId = 0
     last_move: int = 0
     mitigation: Mitigation = Mitigation()
-    """What is done about hot spots."""
+    """The settings for hot-spot mitigation."""
     readers: int = 0
     """How many followers of every shard answer reads, whether it is hot or not."""
     replacements: dict[str, Replacement] | msgspec.UnsetType = msgspec.UNSET
@@ -152,7 +152,7 @@ class ShardMap(msgspec.Struct, frozen=True):
         return {} if self.replacements is msgspec.UNSET else self.replacements
 
     def places_of(self, shard: ShardId) -> Intervals:
-        """What belongs to a shard."""
+        """Returns the places that a shard owns."""
         ends = [*(region.start for region in self.regions[1:]), None]
         return union(
             Interval(region.start, end)
@@ -167,7 +167,7 @@ class ShardMap(msgspec.Struct, frozen=True):
         return {group: nodes for group, nodes in groups.items() if node in nodes}
 
     def finder(self) -> Callable[[bytes], ShardId]:
-        """From a key to its shard: made once for each version, as it is asked for every request."""
+        """Builds the key-to-shard lookup; made once per version, because every request uses it."""
         if self.space.kind == "slots":
             return partial(_by_slot, HASHES[self.space.hash], self.slot_owners())
         starts = [region.start for region in self.regions]

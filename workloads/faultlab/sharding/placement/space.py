@@ -1,4 +1,4 @@
-"""Where a key lies: its place in an order, of which each shard owns pieces.
+"""Maps a key to its place in an ordered space, of which each shard owns ranges.
 
 Places are bytes, compared as bytes. With range partitioning the place of a key is the key itself, so that
 neighbours stay together. With all others it is the number of one of 16,384 slots, two bytes long, that a hash
@@ -15,7 +15,7 @@ from typing import Literal, TypeAlias
 import msgspec
 
 SLOTS = 16_384
-"""As Redis Cluster has them. A power of two."""
+"""The number of slots in Redis Cluster. A power of two."""
 
 HashName: TypeAlias = Literal["crc16", "crc32", "blake2b"]
 
@@ -48,19 +48,19 @@ class Space(msgspec.Struct, frozen=True, array_like=True):
 
     kind: Literal["keys", "slots"] = "slots"
     hash: HashName = "crc16"
-    """Of `slots`."""
+    """Applies to `slots`."""
 
     def slot(self, key: bytes) -> int:
         """The slot of a key; of `slots` only."""
         return HASHES[self.hash](hashed_part(key))
 
     def place(self, key: bytes) -> bytes:
-        """Where the key lies."""
+        """Returns the key's place."""
         return key if self.kind == "keys" else PLACES[self.slot(key)]
 
 
 def hashed_part(key: bytes) -> bytes:
-    """What of a key is hashed: what stands in its first braces, where something does, else all of it. So
+    """Returns the key's hash tag (the contents of its first braces, if any), or else the whole key. So
     clients can keep keys together, as with Redis Cluster."""
     start = key.find(b"{")
     if start < 0:

@@ -29,7 +29,7 @@ LOAD_BOUND = 1.1
 
 
 def modulo(keys: Sequence[bytes], nodes: Sequence[str]) -> list[str]:
-    """By the remainder."""
+    """Places keys by hash modulo the number of nodes."""
     return [nodes[position(key) % len(nodes)] for key in keys]
 
 
@@ -59,7 +59,7 @@ def bounded_ring(
 
 
 def jump(keys: Sequence[bytes], nodes: Sequence[str]) -> list[str]:
-    """By jump consistent hash."""
+    """Places keys by jump consistent hash."""
     return [nodes[jump_bucket(position(key), len(nodes))] for key in keys]
 
 

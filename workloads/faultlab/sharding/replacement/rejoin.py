@@ -92,7 +92,7 @@ class Rejoin:
         return None
 
     def advance(self) -> None:
-        """To be called a few times a second."""
+        """Advances the rejoin procedure; call it a few times a second."""
         current = self.maps.current
         if not self.admitted and not self._admitted_by():
             for name in self.maps.members_of(DIRECTORY):
@@ -110,7 +110,7 @@ class Rejoin:
             self.shared.log.add_peer(peer, uuid)
 
     def share_known_disks(self, peer: str) -> None:
-        """For a peer that has just been connected."""
+        """Sends the known disks to a peer that has just connected."""
         self._send(peer, _KnownDisks(self.shared.log.known_peers))
 
     def received(self, peer: str, data: bytes) -> None:

@@ -55,7 +55,7 @@ PUT_TOGETHER: Mapping[int, Callable[[Sequence[Word], Sequence[tuple[Sequence[int
 
 
 class Shards(NamedTuple):
-    """What is needed to reach them."""
+    """The router, map and clock needed to reach the shards."""
 
     router: Router
     maps: Maps
@@ -63,7 +63,7 @@ class Shards(NamedTuple):
 
 
 def shard_name(maps: Maps, group: GroupId | None) -> str:
-    """For people."""
+    """Returns a human-readable name for the shard."""
     current = maps.current
     shards = {} if current is None else current.shards
     named = (f"shard {shard}" for shard, where in shards.items() if where.group == group)
@@ -81,7 +81,7 @@ class _Part:
         self._at = at
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As Slot.resolve."""
+        """Handles one shard's reply."""
         self._job.answered(self._group, self._at, result, member, term)
 
 

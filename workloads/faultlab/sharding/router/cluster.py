@@ -15,7 +15,7 @@ NO_SLOTS = error_line(
 
 
 def answer(topology: Topology, args: list[Any]) -> Result:
-    """To CLUSTER with these arguments; commands.py has checked their number."""
+    """Answers CLUSTER with these arguments; commands.py has checked their number."""
     if not topology.speaks_slots:
         return NO_SLOTS
     return SUBCOMMANDS[args[0]][1](topology, args[1:])

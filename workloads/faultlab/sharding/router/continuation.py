@@ -14,7 +14,7 @@ class Then:
         self._call = call
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As Slot.resolve."""
+        """Passes the result to the callback."""
         del member, term
         self._call(result)
 

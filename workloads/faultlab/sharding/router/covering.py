@@ -22,7 +22,7 @@ from ..store.steps import Step
 COVERED = 0xC1
 """Begins such a read: no command's encoding does."""
 MAX_PART_BYTES = 1024 * 1024
-"""Of the keys and values of one shard's part of a range; what is behind them is asked for next."""
+"""The limit on keys and values in one shard's part of a range; the rest is requested next."""
 TOO_LARGE = error_line("ERR the sum is beyond 64 bits")
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -32,9 +32,9 @@ class CoveredRead(msgspec.Struct, array_like=True, frozen=True):
     """One part."""
 
     region: Interval
-    """What is read, of all shards together."""
+    """The region read from all shards together."""
     places: Intervals
-    """What of it this shard is to have."""
+    """The part of the region that this shard is expected to own."""
     command: bytes
 
 
@@ -47,7 +47,7 @@ def cover(region: Interval, places: Intervals, command: bytes) -> bytes:
 
 
 def uncover(data: bytes) -> CoveredRead:
-    """What `cover` made; raises ValueError for anything else, as it may come from another node."""
+    """Decodes the output of `cover`; raises ValueError for anything else, as peers may send it."""
     try:
         read = _decode(memoryview(data)[1:])
     except (msgspec.MsgspecError, RecursionError) as error:
@@ -79,7 +79,7 @@ class CoveredSlot:
         self._slot = slot
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As Slot.resolve."""
+        """Passes on the reply if the shard owns exactly the expected places."""
         read, store = self._read, self._store
         if not (isinstance(result, str) and result.startswith("-")):
             assert isinstance(store, ShardStore)
@@ -94,7 +94,7 @@ class CoveredSlot:
 
 
 def _bounded(command: bytes, result: Result) -> Result:
-    """Of a range `[whether there may be more, keys]`; a sum as it fits."""
+    """Bounds a result: a range becomes `[whether there may be more, keys]`, and a sum is made to fit."""
     if command[1] == Step.RANGE and isinstance(result, list):
         _, _, _, limit, values = msgspec.msgpack.decode(command)
         step = 2 if values else 1

@@ -23,7 +23,7 @@ _decode = msgspec.msgpack.Decoder(list).decode
 
 
 class ClientEndpoint:
-    """For everybody."""
+    """Serves plain Redis clients, forwarding each request to its shard."""
 
     commands: Mapping[str, CommandSpec] = {
         name: msgspec.structs.replace(spec, may_overtake=spec.kind is Kind.WRITE)
@@ -39,45 +39,45 @@ class ClientEndpoint:
         self._info = info
 
     def prepare(self, spec: CommandSpec, args: list[bytes], user: str) -> bytes | str:
-        """As `Handler.prepare`."""
+        """Validates and encodes a command, or returns an error line."""
         return prepare(spec, args, user)
 
     def unwrap(self, spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[bytes]] | str:
-        """As `Handler.unwrap`: no command carries another."""
+        """Returns the command unchanged: none wraps another here."""
         return spec, args
 
     def prepare_transaction(self, *_: object) -> bytes | str:
-        """As `Handler.prepare_transaction`: never asked, there is no EXEC."""
+        """Never called, because there are no transactions."""
         raise NotImplementedError
 
     def confine(self, command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
-        """As `Handler.confine`."""
+        """Restricts the keys in a command's reply to these prefixes."""
         return confine(command, prefixes)
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
-        """As `Handler.submit`."""
+        """Routes a request to its shard, or to several."""
         if type(command) is CrossShardCommand:
             self._scatter_gather.submit(kind, command, slot)
         else:
             self._submit_alone(kind, command, first_key(command), slot)
 
     def info(self) -> Sections:
-        """As `Handler.info`."""
+        """Returns this system's sections of INFO."""
         return {**self._info(), "Cluster": {"cluster_enabled": int(self._topology.speaks_slots)}}
 
 
 class RedirectingEndpoint(ClientEndpoint):
-    """For clients that keep a map."""
+    """Serves Redis Cluster clients, redirecting them to the shard's leader."""
 
     _replica_reads = False
     """The client has sent READONLY. Otherwise a replica could answer a read ahead of a redirected write."""
 
     def for_connection(self) -> "RedirectingEndpoint":
-        """As `PerConnection.for_connection`."""
+        """Returns a new endpoint, because READONLY is set per connection."""
         return RedirectingEndpoint(self._scatter_gather, self._info)
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
-        """As `Handler.submit`."""
+        """Serves a request here, or redirects the client."""
         if not self._topology.speaks_slots:
             key = None
         elif type(command) is CrossShardCommand:

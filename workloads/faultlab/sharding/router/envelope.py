@@ -30,12 +30,12 @@ class Envelope(NamedTuple):
 
 
 def wrap(kind: Kind, own: bool, group: GroupId, command: bytes, anywhere: bool = False) -> bytes:
-    """As it is sent."""
+    """Encodes a request for forwarding."""
     return _HEAD.pack(kind + _OWN * own + _ANYWHERE * anywhere, group) + command
 
 
 def unwrap(data: bytes) -> Envelope:
-    """What `wrap` made; ValueError for what has no head."""
+    """Decodes the output of `wrap`; raises ValueError if the header is missing."""
     if len(data) <= _HEAD.size + 1:
         raise ValueError(f"{len(data)} bytes are no request")
     kind, group = _HEAD.unpack_from(data)

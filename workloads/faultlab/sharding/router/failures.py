@@ -1,4 +1,4 @@
-"""What a client is told where only some of the shards did what it wanted.
+"""Error replies for requests that succeeded on only some shards.
 
 Never a shorter answer that looks whole: the reply is an error, which says who did not answer and why. Its
 code is that of the first of them, so that clients go on as they would with one shard. Only a write that has
@@ -30,7 +30,7 @@ def read_failed(failures: Sequence[Failure], asked: int) -> str:
 
 
 def write_failed(failures: Sequence[Failure], asked: int) -> str:
-    """Of a write."""
+    """Returns the error reply for a write."""
     if asked == 1:
         return failures[0].error
     unsure = [failure for failure in failures if _code(failure) == "UNKNOWN"]

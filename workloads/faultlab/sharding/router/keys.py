@@ -13,7 +13,8 @@ _decode = msgspec.msgpack.Decoder(list).decode
 
 
 def first_key(command: bytes) -> bytes:
-    """What stands behind the op: the key of every command that has one (raft/kv/data/instruction.py)."""
+    """Returns the argument after the op: the key of any command that has one
+    (raft/kv/data/instruction.py)."""
     at = 4 if command[0] == _ARRAY_16 else 2
     kind = command[at]
     if kind == _BIN_8:

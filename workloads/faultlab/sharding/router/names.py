@@ -20,8 +20,8 @@ _LONGEST_LEAD = 12
 
 @lru_cache(maxsize=256)
 def lead(space: Space, part: int, parts: int) -> bytes:
-    """What the names of one part begin with. The parts lie far from each other: in slots as far as they can,
-    else as far as the alphabet lets them."""
+    """Returns the prefix of the names in one part. The parts lie far from each other: in slots as far as they
+    can, else as far as the alphabet lets them."""
     if space.kind == "keys":
         return LETTERS[part * len(LETTERS) // parts :][:1] + MARK
     first, behind = part * SLOTS // parts, (part + 1) * SLOTS // parts
@@ -36,7 +36,7 @@ def counters(space: Space, rule: SubSharded) -> tuple[bytes, ...]:
 
 
 def scattered(space: Space, rule: Scattered, key: bytes) -> bytes:
-    """Where a new key goes."""
+    """Returns the name under which a new key is stored."""
     return lead(space, zlib.crc32(key) % rule.parts, rule.parts) + key
 
 

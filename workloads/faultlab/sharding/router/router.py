@@ -1,4 +1,4 @@
-"""From a request to its answer, wherever the key's shard is led.
+"""Routes a request to the leader of its key's shard, and the reply back.
 
 A request goes to the group that the map says, at the node that is believed to lead it. What is refused
 definitely (nobody leads, the keys have gone elsewhere, or are just passing) is sent again, to whom the
@@ -80,7 +80,7 @@ class Request:
         self.kind = kind
         self.command = command
         self.key = key
-        """What says where it belongs; None: `group` does."""
+        """The routing key; if None, `group` decides."""
         self.group = group
         """Where it goes this time; None: where the map says."""
         self.own = own
@@ -94,7 +94,7 @@ class Request:
         """Which of the group's members is asked where nobody is known to lead."""
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As Slot.resolve: of one attempt."""
+        """Handles the result of one attempt: retries, or answers the client."""
         if type(result) is str and result.startswith(_AGAIN):
             self.router.refused(self, result)
         else:
@@ -102,7 +102,7 @@ class Request:
 
 
 class Router:
-    """Of one node."""
+    """Sends one node's requests to their shards, and retries definite refusals."""
 
     def __init__(
         self,
@@ -124,7 +124,7 @@ class Router:
         self._forwarder = Forwarder(links, after_id)
         self._desk = ForwardReceiver(node, links, timer, self._requested, kind_of)
         self._leaders: dict[GroupId, str] = {}
-        """Who leads groups that have no member here, as others have said."""
+        """The reported leaders of groups that have no member here."""
         self._refreshing: set[GroupId] = set()
         self._outgoing: dict[str, list[tuple[Kind, bytes, Slot]]] = {}
         self._seen: ShardMap | None = None
@@ -154,7 +154,7 @@ class Router:
         self._send(Request(self, kind, command, None, group, slot, deadline_s, own=True))
 
     def send_part(self, group: GroupId, kind: Kind, command: bytes, slot: Slot, deadline_s: float) -> None:
-        """What one group has to do for a client's request on several keys or places. The slot is told
+        """Sends one group its part of a client's request on several keys or places. The slot is told
         ELSEWHERE where not all of them are there: nothing has happened then."""
         self._send(Request(self, kind, command, None, group, slot, deadline_s, several=True))
 
@@ -202,7 +202,7 @@ class Router:
         self._forwarder.abandon()
 
     def leader_of(self, group: GroupId) -> str | None:
-        """Who leads it, as far as this node knows."""
+        """Returns the group's leader, as far as this node knows."""
         member = self._groups.get(group)
         return member.leader if member is not None else self._leaders.get(group)
 
@@ -219,7 +219,7 @@ class Router:
         self.ask(group, Kind.READ, steps.ask(0), Then(answered))
 
     def went_to(self, group: GroupId, place: bytes) -> GroupId | None:
-        """Where a place has gone from a group that this node leads; None where it is still there."""
+        """Returns the group to which a place has moved from a group led here; None if it has not moved."""
         member = self._groups.get(group)
         if member is None or not member.leads or not isinstance(member.store, ShardStore):
             return None
@@ -327,7 +327,7 @@ class Router:
         return self.rule_handler(request)
 
     def _pass_on(self, node: str, kind: Kind, data: bytes, slot: Slot) -> None:
-        """To another node, with all that goes there in this turn."""
+        """Queues a request for another node, to be sent in this iteration's batch."""
         if not self._outgoing:
             self._timer.call_soon(self._flush)
         self._outgoing.setdefault(node, []).append((kind, data, slot))

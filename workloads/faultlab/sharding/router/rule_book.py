@@ -24,7 +24,7 @@ def plain(command: bytes) -> bytes:
 
 
 class RuleBook:
-    """Of one map."""
+    """Indexes the hot-key rules of one map."""
 
     def __init__(self, rules: Iterable[KeyRule]) -> None:
         self.cached: dict[bytes, Cached] = {}

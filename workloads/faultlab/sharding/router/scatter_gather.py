@@ -26,13 +26,13 @@ _decode = msgspec.msgpack.Decoder(list).decode
 _encode = msgspec.msgpack.Encoder().encode
 
 CONNECTION_MODES: Final = (b"READONLY", b"READWRITE", b"ASKING")
-"""What clients of Redis Cluster say before they ask a node for keys that it does not lead."""
+"""Commands that Redis Cluster clients send before asking a node for keys that it does not lead."""
 COUNT_IN_SLOT: Final = b"COUNTKEYSINSLOT"
 """The subcommand of CLUSTER that looks into a slot."""
 
 
 class ScatterGather:
-    """Of one node."""
+    """Splits cross-shard commands into requests per shard and combines the replies."""
 
     def __init__(self, node: str, router: Router, maps: Maps, timer: Timer) -> None:
         self.topology = Topology(node, router, maps)

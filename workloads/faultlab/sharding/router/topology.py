@@ -17,13 +17,13 @@ from ..placement.space import SLOTS
 from .router import Router
 
 MAP_PORT = 10_000
-"""As far from the client port as Redis has the port of its cluster bus."""
+"""The offset from the client port, the same as that of the Redis cluster bus."""
 _BELOW = 32_768
 """From here on the kernel gives ports to outgoing connections."""
 
 
 def map_port(address: PeerAddress) -> int:
-    """Where a node serves clients that keep a map."""
+    """Returns the port on which a node serves Redis Cluster clients."""
     port = address.client_port
     return port + MAP_PORT if port + MAP_PORT < _BELOW else port - MAP_PORT
 
@@ -34,11 +34,11 @@ class Part(NamedTuple):
     slots: tuple[tuple[int, int], ...]
     """First and last of each piece."""
     nodes: tuple[str, ...]
-    """Who leads it, and behind it who else answers reads."""
+    """The leader, followed by the read replicas."""
 
 
 class Topology:
-    """As one node knows it."""
+    """One node's view of the cluster, in the terms of Redis Cluster."""
 
     def __init__(self, node: str, router: Router, maps: Maps) -> None:
         self.node = node
@@ -52,7 +52,7 @@ class Topology:
         return current is not None and current.space.kind == "slots" and current.space.hash == "crc16"
 
     def nodes_of(self, where: Shard) -> tuple[str, ...]:
-        """Who serves a shard, the leader first."""
+        """Returns the nodes that serve a shard, leader first."""
         leader = self._leader(where)
         readers = where.nodes[: where.readers + 1]
         return leader, *(name for name in readers if name != leader and self._router.reaches(name))
@@ -107,8 +107,8 @@ class Topology:
         return None if address is None else f"{redirect} {current.space.slot(key)} {address[0]}:{address[1]}"
 
     def _who_took(self, current: ShardMap, group: GroupId, place: bytes) -> str | None:
-        """Who leads the group that has a place already which the map still gives to this node's. None for a
-        node that leads no shard yet: clients do not find it in their map, and some fail then."""
+        """Returns the leader of the group that already owns a place which the map still assigns here. None
+        for a node that leads no shard yet: clients do not find it in their map, and some fail then."""
         taken_by = self._router.went_to(group, place)
         leader = None if taken_by is None else self._router.leader_of(taken_by)
         known = {self._router.leader_of(where.group) for where in current.shards.values()}
@@ -129,5 +129,5 @@ class Topology:
 
 
 def id_of(name: str) -> bytes:
-    """What clients know a node by: 40 hex digits."""
+    """Returns a node's id for clients: 40 hex digits."""
     return hashlib.blake2b(name.encode(), digest_size=20).hexdigest().encode()

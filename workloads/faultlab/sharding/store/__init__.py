@@ -1,1 +1,1 @@
-"""What a shard keeps, which places it owns, and how these pass to another."""
+"""A shard's state machine: its data, the places that it owns, and their transfer to another shard."""

@@ -15,7 +15,7 @@ def item_of(data: Keyspace, key: bytes) -> Item:
 
 
 def bytes_of(item: Item) -> int:
-    """In bytes, about."""
+    """Returns the approximate size in bytes."""
     key, plain, _ = item
     if plain is None or isinstance(plain, bytes):
         return len(key) + len(plain or b"")

@@ -22,7 +22,7 @@ from .shard_store import ShardStore
 from .steps import Item
 
 MAX_ROUNDS = 20
-"""Of changes, where writes are faster than the copying; then the stop is longer."""
+"""The most catch-up rounds; if writes outpace the copying, the cutover pause is longer."""
 MAX_LARGE_CHANGES = 2
 """How often a part that needs chunks is sent again for changes. A large value is always sent whole, so more
 rounds would not shorten the stop."""
@@ -41,7 +41,7 @@ class Pace(msgspec.Struct, frozen=True):
     bytes_per_second: float = 8 * 1024 * 1024
     part_bytes: int = 128 * 1024
     part_keys: int = 1000
-    """What one part has at most, or one command's keys where these are more."""
+    """The most keys in one part, unless a single command has more."""
     few_changes: int = 100
     """So many are left for the cutover pause."""
     chunk_bytes: int = 512 * 1024
@@ -69,13 +69,13 @@ class _Part(msgspec.Struct):
     command: bytes
     final: bool = False
     paced_bytes: int = 0
-    """What it counts for against `Pace.bytes_per_second`."""
+    """The bytes counted against `Pace.bytes_per_second`."""
     chunks_sent: int = 0
     blocked_by: str | None = None
 
 
 class _Progress(msgspec.Struct):
-    """Of one move, as this member knows it."""
+    """This member's view of the progress of one move."""
 
     move: int
     begun: bool = False
@@ -94,7 +94,7 @@ class _Progress(msgspec.Struct):
 
 
 class Mover:
-    """Of one member of one group."""
+    """Drives the outgoing moves of one group from one of its members."""
 
     def __init__(
         self,
@@ -118,7 +118,7 @@ class Mover:
         self._rule = break_rule
         self._progress: _Progress | None = None
         self._asked: object | None = None
-        """What is being waited for."""
+        """The outstanding request."""
         self._rest_until_s = 0.0
         self._number = 0
 
@@ -248,8 +248,8 @@ class Mover:
         self._ask(lambda reply: self._channels.there(giving.to, command, reply), answered)
 
     def _changes(self, giving: Giving, since: int) -> tuple[list[Item], int, bool]:
-        """What the target does not know yet, the oldest first and one part at most; up to which index that
-        is, and whether it is all."""
+        """Returns at most one part of the changes that the target lacks, oldest first; the index that they
+        reach; and whether that is all."""
         # In a split, keys that stay are noted too.
         moves = key_filter(self._store.ownership.space, giving.places)
         changed = sorted(
@@ -292,7 +292,7 @@ class Mover:
         self._ask(lambda reply: self._channels.there(giving.to, command, reply), answered)
 
     def _ask_here(self, command: bytes) -> None:
-        """What comes next the group's own state says then."""
+        """Submits a step to this group, whose state then determines the next step."""
         self._ask(lambda reply: self._channels.here(command, reply), lambda _: None)
 
     def _ask(self, submit: Callable[[Reply], None], then: Callable[[list[Result] | None], None]) -> None:

@@ -82,12 +82,12 @@ _decoder = msgspec.msgpack.Decoder(Ownership)
 
 
 def encode_ownership(ownership: Ownership) -> bytes:
-    """As snapshots hold it."""
+    """Encodes ownership for a snapshot."""
     return _encoder.encode(ownership)
 
 
 def decode_ownership(data: bytes) -> Ownership:
-    """What `encode_ownership` made; raises msgspec.MsgspecError."""
+    """Decodes ownership; raises msgspec.MsgspecError."""
     return _decoder.decode(data)
 
 

@@ -54,7 +54,7 @@ _ON_ONE_KEY = {
     for op, row in INSTRUCTIONS.items()
     if row.since == 1 and row.kind is Kind.WRITE and row.keys == slice(1, 2)
 }
-"""What nearly all entries are: it takes nothing but the right key."""
+"""The common case: commands that need only an ownership check of one key."""
 _LISTINGS = frozenset((Op.DBSIZE, Op.KEYS, Op.SCAN))
 
 
@@ -102,7 +102,7 @@ class ShardStore(KeyValueStore):
     # The key-value store, as raft/kv/store.py says.
 
     def read(self, command: bytes) -> Result:
-        """As KeyValueStore.read, if the keys are here."""
+        """Answers a read if this shard owns its keys."""
         args = _decode(command)
         op = args[0]
         if op >= FIRST_STEP:
@@ -115,7 +115,7 @@ class ShardStore(KeyValueStore):
         return super().read(command)
 
     def become(self, frozen: FrozenStore) -> None:
-        """As KeyValueStore.become; raises BadState for the snapshot of a store that is no shard."""
+        """Restores a snapshot; raises BadState if it is not a shard's."""
         try:
             ownership = decode_ownership(frozen.record)
         except msgspec.MsgspecError as error:
@@ -388,13 +388,13 @@ def _intervals(places: Any) -> Intervals:
 def _without(
     gone: Sequence[tuple[Intervals, GroupId]], places: Intervals
 ) -> tuple[tuple[Intervals, GroupId], ...]:
-    """What became of other places."""
+    """Keeps only the records about other places."""
     left = [(difference(intervals, places), to) for intervals, to in gone]
     return tuple((intervals, to) for intervals, to in left if intervals)
 
 
 def _text(value: Value) -> bytes | None:
-    """Of a string; what is none has no value that fits into a line."""
+    """Returns a string's value; other types have no value that fits on a line."""
     return value if isinstance(value, bytes) else None
 
 

@@ -54,7 +54,7 @@ Item: TypeAlias = tuple[bytes, Any, int]
 """A key, its value in plain types (None: it is gone), and its deadline in log time (0: none)."""
 
 _ARRAYS_END = 0xA0
-"""Of MessagePack's short arrays: only in these the op is the second byte."""
+"""The end of MessagePack's short array tags; only in these arrays is the op the second byte."""
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(list).decode
 
@@ -122,7 +122,7 @@ def refuse(move: int) -> bytes:
 
 
 def ask(move: int) -> bytes:
-    """Where the move stands, at its source or its target."""
+    """Builds the query for a move's state at its source or target."""
     return _encode((Step.ASK, move))
 
 

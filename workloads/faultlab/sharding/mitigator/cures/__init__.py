@@ -1,4 +1,4 @@
-"""What can be done about hot spots: a file and a line for each cure."""
+"""Cures for hot spots: each has one file and one line in the table."""
 
 from collections.abc import Mapping
 from types import MappingProxyType

@@ -15,7 +15,7 @@ TO_BE_STALE = 3
 
 
 def cache(spot: HotSpot, picture: Picture, settings: Mitigation) -> Iterator[Proposal]:
-    """For the key that is read most."""
+    """Proposes caching the most-read key."""
     if not settings.stale_reads_ms or len(picture.rules) >= MAX_RULES:
         return
     keys = [

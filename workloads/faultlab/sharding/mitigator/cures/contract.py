@@ -1,4 +1,4 @@
-"""What a cure is: a function that looks at a hot node and proposes what might be done about it.
+"""A cure is a function that examines a hot node and proposes actions.
 
 A proposal says what it would take off the node and what it costs; which one is taken is decided elsewhere
 (choice.py). Costs are compared with that of another leader for a shard, which is 1.
@@ -17,7 +17,7 @@ KEYS_LIKE_A_LEADER = 10_000
 MAX_RULES = 32
 """Rules for keys in one map: every node looks at them with each command."""
 MAX_PARTS = 16
-"""Of a counter, or of new keys: who wants all has to ask so many places."""
+"""The most parts of a counter or of scattered keys; a full read has to ask all of them."""
 
 
 class Proposal(NamedTuple):
@@ -29,7 +29,7 @@ class Proposal(NamedTuple):
     """The load that nodes would get or lose, in operations a second."""
     cost: float
     because: str
-    """What the cure is about, and what is done: "half of it is ..., so ..."."""
+    """The reason and the action: "half of it is ..., so ..."."""
     shows_after_s: float = 0.0
     """From when it is carried out to when the load changes."""
 

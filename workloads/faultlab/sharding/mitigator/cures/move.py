@@ -13,7 +13,7 @@ TO_FOUND_A_GROUP = 3
 
 
 def move(spot: HotSpot, picture: Picture, _settings: Mitigation) -> Iterator[Proposal]:
-    """For each shard that the node leads: the coolest node with a copy, and the coolest without."""
+    """Proposes two targets for each shard that the node leads: the coolest node with a copy, and without."""
     for shard in picture.free(spot.node):
         place = picture.map.shards[shard.shard]
         load = picture.with_leader(shard)

@@ -13,7 +13,7 @@ TO_FOLLOW_CLOSELY = 4
 
 
 def read_replicas(spot: HotSpot, picture: Picture, settings: Mitigation) -> Iterator[Proposal]:
-    """For the shard of the node that is read most, or the hot key's, with each number of followers. Reads of
+    """Proposes each number of read replicas for the node's most-read shard, or the hot key's. Reads of
     keys that must be linearizable stay with the leader."""
     reads = {
         shard.shard: shard.reads

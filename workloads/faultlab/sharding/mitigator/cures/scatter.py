@@ -18,11 +18,11 @@ from .contract import MAX_PARTS, MAX_RULES, Proposal
 
 UNTIL_ALL_KNOW_S = 10.0
 TO_LOSE_THE_ORDER = 6
-"""Who wants a range of these keys has to ask for each hash."""
+"""The cost of scattering: a range read has to ask for each hash."""
 
 
 def scatter(spot: HotSpot, picture: Picture, _settings: Mitigation) -> Iterator[Proposal]:
-    """For keys that end in a number of a fixed length: of others nobody can tell which come next."""
+    """Proposes scattering keys that end in a fixed-length number; other keys are not predictable."""
     if spot.kind != "frontier" or spot.shard is None or spot.key is None:
         return
     shard, prefix = picture.shards[spot.shard], spot.key.rstrip(DIGITS)

@@ -17,8 +17,8 @@ TO_KEEP_A_GROUP = 6
 
 
 def split(spot: HotSpot, picture: Picture, _settings: Mitigation) -> Iterator[Proposal]:
-    """For the heaviest shard of the node. Nothing for new keys that come in order: all of them would lie
-    behind the cut."""
+    """Proposes splitting the node's heaviest shard. Nothing for new keys that come in order: all of them
+    would lie behind the cut."""
     shard_map = picture.map
     cool = [node for node in picture.coolest() if node != spot.node]
     if spot.kind == "frontier" or not cool or len(shard_map.shards) + len(shard_map.moves) >= MAX_GROUPS:

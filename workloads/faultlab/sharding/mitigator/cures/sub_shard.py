@@ -17,7 +17,7 @@ TO_ADD_UP = 5
 
 
 def sub_shard(spot: HotSpot, picture: Picture, settings: Mitigation) -> Iterator[Proposal]:
-    """For the counter that is written most. One that was in parts before gets as many as it had."""
+    """Proposes sub-sharding the most-written counter. One that was in parts before gets as many as it had."""
     earlier = {rule.key: rule for rule in picture.rules if isinstance(rule, SubSharded)}
     counters = [
         key

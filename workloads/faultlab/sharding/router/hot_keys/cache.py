@@ -21,7 +21,7 @@ Give: TypeAlias = Callable[[Result, Slot], None]
 
 
 class _Entry:
-    """What became of one request."""
+    """The cache entry for one request."""
 
     __slots__ = ("asked_s", "result", "there", "waiting")
 
@@ -33,7 +33,7 @@ class _Entry:
 
 
 class Cache:
-    """Of one node."""
+    """Caches replies to reads of hot keys on one node."""
 
     def __init__(self, time_s: Callable[[], float]) -> None:
         self._time_s = time_s

@@ -63,7 +63,7 @@ _SETS = frozenset((Op.SET, Op.SET_UNTIL, Op.MSET))
 
 
 class Counters:
-    """Those of one node's clients."""
+    """Serves one node's client requests for sub-sharded counters."""
 
     def __init__(self, shards: Shards) -> None:
         self._shards = shards

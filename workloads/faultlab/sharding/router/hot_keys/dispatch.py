@@ -15,7 +15,7 @@ from faultlab.sharding.service import Service
 
 
 class HotKeyDispatcher:
-    """Of one node."""
+    """Dispatches requests for hot keys to the cache, the counters or the scattered keys."""
 
     def __init__(self, router: Router, maps: Maps, timer: Timer, service: Service) -> None:
         self._router = router

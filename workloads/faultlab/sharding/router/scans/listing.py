@@ -1,4 +1,4 @@
-"""What of a store as a whole may be asked: DBSIZE, KEYS and SCAN, as of one that is not in shards.
+"""DBSIZE, KEYS and SCAN over the whole store, answered as if it were not sharded.
 
 SCAN's cursor is that of one shard (raft/kv/data/key_index.py): the number of a bucket, by a hash that is the
 same everywhere. All shards are asked to go on from there; what they have read beyond the one that came least
@@ -26,7 +26,8 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 def ask_shard(args: list[Any], shards: int) -> bytes:
-    """What each shard is asked for such a command. A COUNT of SCAN is meant for all of them together."""
+    """Builds the request that each shard gets for such a command. A COUNT of SCAN is meant for all of them
+    together."""
     if args[0] == Op.SCAN:
         _, cursor, pattern, count, kind, prefixes = args
         count = min(count, max(LEAST_COUNT, 2 * count // max(shards, 1)))

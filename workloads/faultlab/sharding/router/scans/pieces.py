@@ -1,4 +1,4 @@
-"""Where the keys of a range are stored, while rules keep some of them under other names (names.py). Pure."""
+"""Locates the keys of a range while rules store some of them under other names (names.py). Pure."""
 
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -37,11 +37,11 @@ class InParts:
     def __init__(self, space: Space, book: RuleBook) -> None:
         self._names = [(key, counters(space, rule)) for key, rule in book.counters.items()]
         self.words = [(name,) for _, names in self._names for name in names]
-        """What is to be read, for by_keys.py."""
+        """The keys to read, for by_keys.py."""
 
     def count(self, values: Sequence[Any], start: bytes, end: bytes | None, *, total: bool) -> int:
-        """What is to be added to the number of keys from `start` up to `end`, or to the sum of their values,
-        so that each counter is one key with all of its value."""
+        """Computes the correction to the count or sum of the keys from `start` up to `end`, so that each
+        counter counts as one key with its whole value."""
         inside, missing, at = Interval(start, end), 0, 0
         for key, names in self._names:
             parts = values[at : at + len(names)]

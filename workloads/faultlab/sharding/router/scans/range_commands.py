@@ -29,7 +29,7 @@ Respond: TypeAlias = Callable[[Result, Collection[GroupId]], None]
 
 
 class RangeCommands:
-    """Of one node's clients."""
+    """Serves RANGE, COUNT and SUM for one node's clients."""
 
     def __init__(self, survey: Ask, shards: Shards) -> None:
         self._survey = survey

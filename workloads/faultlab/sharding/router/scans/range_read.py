@@ -15,7 +15,7 @@ Ask: TypeAlias = Callable[[Interval, bytes, Callable[[Answers | str], None]], No
 
 
 class Found(NamedTuple):
-    """What there is."""
+    """The result of a range read."""
 
     rows: list[list[Any]]
     next: bytes | None

@@ -22,7 +22,7 @@ _ON = b"+"
 
 
 def cursor_at(key: bytes) -> bytes:
-    """To go on from `key`."""
+    """Returns a cursor that continues from `key`."""
     return _ON + key
 
 
@@ -66,7 +66,7 @@ def page_of(columns: Iterable[tuple[list[list[Any]], bool]], limit: int) -> Page
 
 
 def behind(interval: Interval, end: bytes | None) -> bytes | None:
-    """Where a range up to `end` goes on behind a shard's part of it; None where it is over."""
+    """Returns where a range up to `end` continues after a shard's part; None if it is complete."""
     if interval.end is None or (end is not None and interval.end >= end):
         return None
     return interval.end

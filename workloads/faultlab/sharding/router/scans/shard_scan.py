@@ -62,7 +62,7 @@ class _Part:
         self._places = places
 
     def resolve(self, result: Result, member: str | None, term: int | None) -> None:
-        """As Slot.resolve."""
+        """Handles one shard's reply."""
         del member, term
         self._survey.answered(self._group, self._places, result)
 
