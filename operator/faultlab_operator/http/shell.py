@@ -1,4 +1,4 @@
-"""What the operator's own HTML pages share: one look, one script, and a policy that allows no more.
+"""The shell of the operator's HTML pages: one style, one script, and a policy that allows no more.
 
 Style and script are inline and named by their hashes in the Content-Security-Policy, so markup that
 slipped into a page would neither run nor load anything.

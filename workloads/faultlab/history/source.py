@@ -63,6 +63,7 @@ def _buffered(pieces: Iterator[bytes]) -> io.BufferedReader:
 
 def _unpacked_zstd(stream: io.BufferedReader) -> BinaryIO:
     try:
+        # Imported late: the package may be missing, and few histories need it.
         from backports import zstd
     except ImportError as error:
         raise HistoryError(

@@ -81,7 +81,7 @@ class Replays:
 
 
 def _differences(before: Path, after: Path) -> Differences:
-    # Imported late: it brings all that draws reports.
+    # Imported late to keep the report renderer out of start-up.
     from faultlab_operator.report.comparison import changed_settings
 
     verdicts = read_verdict(before), read_verdict(after)

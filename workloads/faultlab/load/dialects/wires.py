@@ -57,6 +57,7 @@ class HubWire:
     """A wire that yields to the gevent hub while it waits."""
 
     def __init__(self, connected: socket.socket) -> None:
+        # Imported late to save start-up time where sockets are not patched.
         from gevent import get_hub
         from gevent.monkey import get_original
 
