@@ -33,7 +33,7 @@ from faultlab_operator.loads.reconciler import LoadTestReconciler
 from faultlab_operator.members import LoadsHub, MembersHub
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
-from faultlab_operator.scenario.retention import RunKeeper
+from faultlab_operator.scenario.retention import RunRetention
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
@@ -154,7 +154,7 @@ class Operator:
             asyncio.create_task(self._queue.run(reconcilers), name="work queue"),
             *(asyncio.create_task(each.run(), name=kind) for kind, each in systems.items()),
             asyncio.create_task(self._refill(services.kube), name="refill"),
-            asyncio.create_task(RunKeeper(services, self._store).run(), name="artifacts"),
+            asyncio.create_task(RunRetention(services, self._store).run(), name="artifacts"),
         ]
         log.info(
             "serving %s in %s", ", ".join(reconcilers), self._settings.watch_namespaces or "all namespaces"

@@ -124,9 +124,9 @@ def login(connection: Connection, registry: kopf.OperatorRegistry) -> None:
     given: list[Login] = []
 
     async def now(**_: Any) -> Login:
-        refused = given[0].said if given else None
+        refused = given[0].authorization_header if given else None
         found = await asyncio.to_thread(Login.to, connection, refused)
-        if given and found.said == refused:
+        if given and found.authorization_header == refused:
             log.warning("the API server refuses the operator's token, and there is no newer one yet")
             await asyncio.sleep(SAME_AGAIN_S)
             found = await asyncio.to_thread(Login.to, connection, refused)

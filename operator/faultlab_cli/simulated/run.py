@@ -27,8 +27,8 @@ from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.scenario.collection.run_events import tell
-from faultlab_operator.scenario.dry_run import beyond_judging, objection
+from faultlab_operator.scenario.collection.run_events import record_step
+from faultlab_operator.scenario.dry_run import objection, unsupported_expectations
 from faultlab_operator.scenario.manifests import everything
 from faultlab_operator.scenario.phases import Progress, plan
 from faultlab_operator.scenario.resource import Scenario
@@ -98,7 +98,7 @@ async def _drive(world: SimulatedWorld) -> float:
         world.progress = step.progress
         for action in step.actions:
             await world.perform(action)
-        tell(world.recorder, scenario, progress, step.progress, seen, now)
+        record_step(world.recorder, scenario, progress, step.progress, seen, now)
         progress = step.progress
         if step.look_after_s is None:
             return world.sim.loop.now / 1e9
@@ -120,7 +120,7 @@ def _admitted(document: Document, namespace: str) -> Scenario:
     except msgspec.ValidationError as error:
         raise CliError(f"the scenario is not valid: {error}") from error
     only_cluster(scenario)
-    objections = beyond_judging(scenario)
+    objections = unsupported_expectations(scenario)
     for manifest in everything(scenario, scenario.spec.seed or 0):
         try:
             admission.admit(manifest)

@@ -46,6 +46,7 @@ from faultlab_operator.scenario.world import (
     Cleanup,
     CollectHistory,
     CreateFault,
+    DryRun,
     FinishLoad,
     HealFault,
     Judge,
@@ -53,7 +54,6 @@ from faultlab_operator.scenario.world import (
     Observation,
     OfferAtMost,
     SystemSeen,
-    TryOut,
 )
 from faultlab_operator.systems.raft.children import founding, peer_addresses, raft_config
 from faultlab_operator.systems.raft.resource import RaftCluster
@@ -138,7 +138,7 @@ class SimulatedWorld:
                 self._collect()
             case Judge():
                 self._judge()
-            case TryOut() | ApplySystem() | ApplyLoad() | BeginPlan() | FinishLoad() | Cleanup():
+            case DryRun() | ApplySystem() | ApplyLoad() | BeginPlan() | FinishLoad() | Cleanup():
                 pass  # was done; nothing outlives the process
             case OfferAtMost():
                 pass  # never asked for: in virtual time every machine keeps up

@@ -5,7 +5,7 @@ from typing import Any, Final, NamedTuple
 
 from faultlab.contract.member import MemberStatus
 from faultlab_operator.children.common import digest
-from faultlab_operator.children.ownership import is_going
+from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.core import Key
 from faultlab_operator.services import Services
 
@@ -67,14 +67,14 @@ def follow_pods(
     key: Key,
     names: Sequence[str],
     pods: Collection[Mapping[str, Any]],
-    says: type[MemberStatus],
+    status_type: type[MemberStatus],
 ) -> None:
     """Has members followed whose pods have an address. `pods` may have others, and some that are going."""
-    there = {pod["metadata"]["name"]: pod for pod in pods if not is_going(pod)}
+    there = {pod["metadata"]["name"]: pod for pod in pods if not is_terminating(pod)}
     addresses = {
         name: str(address)
         for name in names
         if (address := ((there.get(name) or {}).get("status") or {}).get("podIP"))
     }
     uids = {name: pod["metadata"]["uid"] for name, pod in there.items()}
-    services.members.follow(key, tuple(names), addresses, uids, says=says)
+    services.members.follow(key, tuple(names), addresses, uids, status_type=status_type)

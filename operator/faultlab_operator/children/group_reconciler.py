@@ -16,9 +16,9 @@ from faultlab_operator.children.group import (
     group_members,
     group_selector,
 )
-from faultlab_operator.children.ownership import controller_uid, is_going, volumes_are_going
+from faultlab_operator.children.ownership import controller_uid, is_terminating, volumes_are_terminating
 from faultlab_operator.children.peer_key import PeerKeys
-from faultlab_operator.children.status_types import Said
+from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, Refused, SecretUnusable
@@ -47,7 +47,7 @@ class GroupReconciler:
     async def reconcile(self, key: Key) -> float | None:
         """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         obj = self._services.cache.get(*key)
-        if obj is None or is_going(obj):
+        if obj is None or is_terminating(obj):
             self._children.forget(key)
             self._keys.forget(key)
             self._services.members.forget(key)
@@ -57,7 +57,7 @@ class GroupReconciler:
         except ValidationError as error:
             raise BadSpec(f"{key}: {model_problem(error)}") from error
         plan = self._plan(group)
-        waiting = await self._bring_about(key, group, plan)
+        waiting = await self._converge(key, group, plan)
         names = group_members(key.name, plan.roles)
         if waiting is None:
             self._follow(key, group, plan, names)
@@ -66,7 +66,7 @@ class GroupReconciler:
         await self._services.kube.patch_status(*key, status.wire(), uid=group.metadata.uid)
         return REAPPLY_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
 
-    async def _bring_about(self, key: Key, group: Group, plan: Plan) -> Said | None:
+    async def _converge(self, key: Key, group: Group, plan: Plan) -> ConditionValue | None:
         """Applies the children where that was not done lately; says what has to be awaited first."""
         services, uid = self._services, group.metadata.uid
         names = [f"{key.name}-{role}" for role in plan.roles]
@@ -78,7 +78,7 @@ class GroupReconciler:
         if self._children.are_applied(key, str(uid), children):
             return None
         selector = group_selector(group, plan)
-        if not any(sets.values()) and await volumes_are_going(services.kube, key.namespace, selector):
+        if not any(sets.values()) and await volumes_are_terminating(services.kube, key.namespace, selector):
             return False, "WaitingForPredecessor", f"volumes of an earlier {key.name} have to go first"
         try:
             await self._keys.establish(key, group.metadata, group_labels(group, plan))
@@ -94,7 +94,7 @@ class GroupReconciler:
         follow_pods(self._services, key, names, pods, SaidStatus)
 
 
-def _serve(names: tuple[str, ...], views: Mapping[str, MemberView]) -> Said:
+def _serve(names: tuple[str, ...], views: Mapping[str, MemberView]) -> ConditionValue:
     waiting = [name for name in names if not _status(views.get(name)).ready]
     if waiting:
         return False, "MembersNotReady", f"not ready: {', '.join(waiting)}"
@@ -102,7 +102,7 @@ def _serve(names: tuple[str, ...], views: Mapping[str, MemberView]) -> Said:
 
 
 def _observed(
-    group: Group, names: tuple[str, ...], views: Mapping[str, MemberView], ready: Said, now: Any
+    group: Group, names: tuple[str, ...], views: Mapping[str, MemberView], ready: ConditionValue, now: Any
 ) -> GroupStatus:
     members = [_status(views.get(name), name) for name in names]
     leader = who_leads(views)

@@ -14,13 +14,13 @@ def controller_uid(obj: Mapping[str, Any]) -> str | None:
     return None
 
 
-def is_going(obj: Mapping[str, Any]) -> bool:
+def is_terminating(obj: Mapping[str, Any]) -> bool:
     """Whether the object is being deleted."""
     return bool(obj["metadata"].get("deletionTimestamp"))
 
 
-async def volumes_are_going(kube: KubeClient, namespace: str, selector: dict[str, str]) -> bool:
+async def volumes_are_terminating(kube: KubeClient, namespace: str, selector: dict[str, str]) -> bool:
     """Whether there are volumes that went with an earlier StatefulSet: a pod that were quicker than their
     deletion would begin with that one's data. What nobody owns was kept on purpose, and is taken up."""
     claims = await kube.list("PersistentVolumeClaim", namespace, selector)
-    return any(is_going(claim) or claim["metadata"].get("ownerReferences") for claim in claims)
+    return any(is_terminating(claim) or claim["metadata"].get("ownerReferences") for claim in claims)

@@ -13,7 +13,7 @@ from faultlab_operator.core.clock import Clock
 from faultlab_operator.core.keys import Key
 from faultlab_operator.errors import Conflict, NotFound, SecretUnusable
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.shared_key import bytes_in, new_secret, what_is_wrong
+from faultlab_operator.kube.shared_key import bytes_in, new_secret, secret_problem
 from faultlab_operator.resources.base import Metadata
 
 log = logging.getLogger(__name__)
@@ -57,7 +57,7 @@ class PeerKeys:
             )
         found = bytes_in(secret)
         if found is None:
-            problem = what_is_wrong(secret, "bytes")
+            problem = secret_problem(secret, "bytes")
             raise SecretUnusable(
                 f"Secret {namespace}/{name} {problem}, and the operator does not overwrite it: "
                 f"delete it (`kubectl -n {namespace} delete secret {name}`) and the members' pods, and the "

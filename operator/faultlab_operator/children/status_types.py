@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-Said = tuple[bool, str, str]
+ConditionValue = tuple[bool, str, str]
 """A condition's status, reason and message."""
 
 

@@ -55,7 +55,7 @@ class Cache:
         if before is None or before["metadata"].get("resourceVersion") != obj["metadata"].get(
             "resourceVersion"
         ):
-            self._tell(key, before, obj)
+            self._notify(key, before, obj)
 
     def drop(self, obj: Object) -> None:
         """Forgets an object that was deleted; a successor of the same name stays."""
@@ -68,13 +68,13 @@ class Cache:
         if uid and before["metadata"].get("uid") not in (None, uid):
             return
         del known[key.namespace, key.name]
-        self._tell(key, before, None)
+        self._notify(key, before, None)
 
     def keys(self, kind: str) -> set[Key]:
         """The keys of all known objects of a kind."""
         return {Key(kind, *where) for where in self._objects.get(kind, {})}
 
-    def _tell(self, key: Key, before: Object | None, now: Object | None) -> None:
+    def _notify(self, key: Key, before: Object | None, now: Object | None) -> None:
         for listener in self._listeners:
             listener(key, before, now)
 

@@ -131,8 +131,8 @@ class Agents:
                 "it learns of a changed one within two minutes; if it does not, delete its pod"
             )
         if status >= 300:
-            said = content[:300].decode(errors="replace")
-            raise AgentError(f"the agent of node {node} refused {path}: {status} {said}")
+            detail = content[:300].decode(errors="replace")
+            raise AgentError(f"the agent of node {node} refused {path}: {status} {detail}")
         try:
             return msgspec.json.decode(content, type=answer)
         except msgspec.DecodeError as error:

@@ -64,7 +64,7 @@ class Proof(NamedTuple):
     """The pods on which a `triggered` fault has begun, each with the time."""
 
 
-class Gesture(NamedTuple):
+class UiAction(NamedTuple):
     """A fault that the lab's page offers for what somebody clicks on."""
 
     name: str
@@ -102,7 +102,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     makes: Callable[[FaultT], str | None] = lambda _: None
     """Returns the state of affected members in one word for the lab's page: `paused`. None where it is about
     what is between members."""
-    gestures: tuple[Gesture, ...] = ()
+    gestures: tuple[UiAction, ...] = ()
     """The actions that the lab's page offers for this kind."""
     verb_for: Callable[[FaultT], Verb | None] = lambda _: None
     """A more exact verb for one fault, if the kind has several actions."""
@@ -115,3 +115,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
         """Describes the fault's effect and targets, as in "pauses demo-0"."""
         verb = self.verb_for(fault) or self.verb
         return f"{getattr(verb, form)} {fault.status.shown} {verb.manner}".rstrip()
+
+
+Gesture = UiAction
+"""The released name of `UiAction`."""

@@ -74,12 +74,12 @@ class NodeLease:
 
     def want(self, wanted: tuple[AnyInjection, ...], withheld: Collection[str] = frozenset()) -> None:
         """Takes effect at once if it differs from what was wanted before."""
-        told = tuple(each for each in wanted if each.id not in withheld)
+        requested = tuple(each for each in wanted if each.id not in withheld)
         self.wanted = wanted
-        if told != self.told:
-            self.told = told
+        if requested != self.told:
+            self.told = requested
             known, due = self._due, self._clock.monotonic() + LEASE_S
-            self._due = {each.id: known.get(each.id, due) for each in told}
+            self._due = {each.id: known.get(each.id, due) for each in requested}
             self.lapsed |= {gone for gone in known.keys() - self._due.keys() if known[gone] < due - LEASE_S}
             self._wake.set()
 
@@ -120,7 +120,7 @@ class NodeLease:
     async def _renew(self) -> None:
         wanted = self.told
         try:
-            status, sent_at = await self._tell(wanted)
+            status, sent_at = await self._send(wanted)
         except AgentError as error:
             if str(error) != self.error:
                 log.warning("%s", error)
@@ -134,7 +134,7 @@ class NodeLease:
         answered, self.next_answer = self.next_answer, asyncio.get_running_loop().create_future()
         answered.set_result(None)
 
-    async def _tell(self, wanted: tuple[AnyInjection, ...]) -> tuple[InjectionsStatus, float]:
+    async def _send(self, wanted: tuple[AnyInjection, ...]) -> tuple[InjectionsStatus, float]:
         """Sends the injections; returns the response and the earliest time the agent can have received them.
         Raises AgentError.
 

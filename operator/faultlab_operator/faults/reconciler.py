@@ -375,11 +375,11 @@ class FaultReconciler:
 
 def _problem(fault: str, nodes: list[NodeLease], late: list[NodeLease]) -> str:
     """Why not every agent has it as wanted; empty when they all have."""
-    said = [lease.error or f"the agent of node {lease.node} has not answered yet" for lease in late]
+    problems = [lease.error or f"the agent of node {lease.node} has not answered yet" for lease in late]
     for lease in nodes:
-        said += [
+        problems += [
             f"pod {pod}: {why}"
             for (owner, pod), why in sorted(lease.applied.items())
             if owner == fault and why
         ]
-    return "; ".join(said)
+    return "; ".join(problems)

@@ -80,7 +80,7 @@ def _placed(side: Side, members: Members) -> list[str]:
     return fitting
 
 
-def hold_to_most(spec: FaultSpec, affected: int) -> None:
+def check_member_limit(spec: FaultSpec, affected: int) -> None:
     """Raises Refusal where more members would be affected than `maxAffected` allows."""
     if spec.max_affected is not None and affected > spec.max_affected:
         raise Refusal(

@@ -15,7 +15,7 @@ from faultlab_operator.faults.scope import find_scope, in_words, with_leader
 from faultlab_operator.faults.state import is_healing, is_wanted, namespace_of, parsed
 from faultlab_operator.kube.resources import MANAGED_BY
 from faultlab_operator.services import Services
-from faultlab_operator.systems.external_pods import TAKES_IN
+from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
 
 ANSWERS_WITHIN_S = 0.4
 """How long members may take to say who leads, and agents what their nodes can do. A member that does not
@@ -34,13 +34,15 @@ async def choose(services: Services, agents: Agents, fault: FaultResource) -> Fa
     kind = FAULTS[fault.kind_name]
     unable: dict[str, str] = {}
 
-    async def look(node: str) -> None:
+    async def query_agent(node: str) -> None:
         unable[node] = await _why_not(agents, node, kind.needs)
 
     nodes = {at.node for at in scope.pods.values()}
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(ANSWERS_WITHIN_S):
-            await asyncio.gather(services.members.refresh(scope.system), *(look(node) for node in nodes))
+            await asyncio.gather(
+                services.members.refresh(scope.system), *(query_agent(node) for node in nodes)
+            )
     status = choose_now(services, fault, scope, others)
     for name in sorted(kind.touches(fault.model_copy(update={"status": status})) & scope.pods.keys()):
         node = scope.pods[name].node
@@ -88,7 +90,7 @@ async def _refuse_strangers(services: Services, fault: FaultResource) -> None:
                 f"pod {pod['metadata']['name']} has the labels {wanted} but is not in a system of the "
                 f"lab (it lacks {' and '.join(missing)}): faults are for members; write selector: "
                 f"{BY_SYSTEM}, or labels that members have; pods that the lab did not make become members by "
-                f"an {TAKES_IN}",
+                f"an {EXTERNAL_SYSTEM_KIND}",
             )
 
 

@@ -18,7 +18,7 @@ from yarl import URL
 
 from faultlab.contract.addresses import url_host
 from faultlab.contract.ports import LOCUST_PORT
-from faultlab_operator.children.ownership import controller_uid, is_going
+from faultlab_operator.children.ownership import controller_uid, is_terminating
 from faultlab_operator.http.guard import own_page_only
 from faultlab_operator.http.shell import EXAMPLE, html_page
 from faultlab_operator.loads.pod import COMPONENT
@@ -130,7 +130,7 @@ def _address(pod: Mapping[str, Any]) -> str | None:
     """Where a pod that runs can be reached."""
     status = pod.get("status") or {}
     address = status.get("podIP")
-    return str(address) if address and status.get("phase") == "Running" and not is_going(pod) else None
+    return str(address) if address and status.get("phase") == "Running" and not is_terminating(pod) else None
 
 
 async def _body(request: web.Request) -> bytes | None:

@@ -11,7 +11,7 @@ from typing import Any, Final
 from faultlab_operator.core.clock import Clock
 from faultlab_operator.errors import Conflict, KubeError, NotFound, SecretUnusable
 from faultlab_operator.kube.client import KubeClient
-from faultlab_operator.kube.shared_key import new_secret, text_in, what_is_wrong
+from faultlab_operator.kube.shared_key import new_secret, secret_problem, text_in
 
 log = logging.getLogger(__name__)
 
@@ -78,7 +78,7 @@ def usable_key(secret: dict[str, Any], namespace: str) -> str:
     key = text_in(secret)
     if key is not None:
         return key
-    problem = what_is_wrong(secret, "printable ASCII characters")
+    problem = secret_problem(secret, "printable ASCII characters")
     raise SecretUnusable(
         f"Secret {namespace}/{SECRET} {problem}, and the operator does not overwrite it: delete it "
         f"(`kubectl -n {namespace} delete secret {SECRET}`), have the operator make a new one by deleting "

@@ -249,13 +249,13 @@ class KubeClient:
             "_request_timeout": aiohttp.ClientTimeout(total=TIMEOUT_S),
         }
         try:
-            said = self._connection.authorization()
+            authorization = self._connection.authorization()
             try:
-                return await self._send(said, method, path, options)
+                return await self._send(authorization, method, path, options)
             except UnauthorizedError:
                 # In a thread: a plugin may take its time, and the leader lock has none.
-                newer = await asyncio.to_thread(self._connection.authorization, said)
-                if newer == said:
+                newer = await asyncio.to_thread(self._connection.authorization, authorization)
+                if newer == authorization:
                     raise
             return await self._send(newer, method, path, options)
         except ApiException as error:
@@ -270,13 +270,15 @@ class KubeClient:
                 f"{method} {path}: no answer from the API server: {error or type(error).__name__}",
             ) from error
 
-    async def _send(self, said: str | None, method: str, path: str, options: Mapping[str, Any]) -> Object:
+    async def _send(
+        self, authorization: str | None, method: str, path: str, options: Mapping[str, Any]
+    ) -> Object:
         """Raises ApiException for a refusal."""
         if self._api is None:
             raise Unavailable(0, "Closed", "the operator's API client was used before it was opened")
         if method != "GET" and not self._may_write():
             raise LeadershipLost(f"{method} {path} is not sent: this operator does not lead (any more)")
-        headers = {} if said is None else {"Authorization": said}
+        headers = {} if authorization is None else {"Authorization": authorization}
         response = await self._api.request(method, path, header_params=headers, serialize=False, **options)
         async with response:
             answer: Object = await response.json(content_type=None)

@@ -36,7 +36,7 @@ class Login(kopf.ConnectionInfo):  # type: ignore[misc]
     the operator when there is nothing else; but an API server also refuses good tokens, while it starts.
     """
 
-    said: str | None
+    authorization_header: str | None
     """The value of the `Authorization` header."""
     context: ssl.SSLContext | None
     impersonation: list[tuple[str, str]]
@@ -51,14 +51,16 @@ class Login(kopf.ConnectionInfo):  # type: ignore[misc]
         return cls(
             server=connection.server,
             proxy_url=connection.proxy,
-            said=connection.authorization(refused),
+            authorization_header=connection.authorization(refused),
             context=connection.tls,
             impersonation=connection.impersonation,
         )
 
     def as_http_headers(self) -> list[tuple[str, str]]:
         """Pairs, because Impersonate-Group repeats; kopf passes them to aiohttp unchanged."""
-        return self.impersonation + ([] if self.said is None else [("Authorization", self.said)])
+        return self.impersonation + (
+            [] if self.authorization_header is None else [("Authorization", self.authorization_header)]
+        )
 
     def as_ssl_context(self) -> ssl.SSLContext:
         return self.context or ssl.create_default_context()

@@ -32,7 +32,7 @@ class LeaderLock:
         self._clock = clock
         self._namespace = namespace
         self._election = Election(identity)
-        self._told = ""
+        self._last_logged = ""
 
     @property
     def held(self) -> bool:
@@ -44,17 +44,17 @@ class LeaderLock:
         is asked again."""
         while not self.held:
             try:
-                await self._look()
+                await self._read()
                 pause = self._election.pause(self._clock.monotonic())
                 if pause == 0:
                     await self._write(self._election.claim(rfc3339(self._clock.now())))
                     continue
-                self._tell(f"waiting for the leader lock: {self._holder()} holds it")
+                self._log_once(f"waiting for the leader lock: {self._holder()} holds it")
                 await asyncio.sleep(min(pause, POLL_S))
             except Conflict:
                 continue  # somebody else was faster: look who
             except (KubeError, TimeoutError) as error:
-                self._tell(f"the leader lock cannot be had yet: {error or 'no answer in time'}")
+                self._log_once(f"the leader lock cannot be had yet: {error or 'no answer in time'}")
                 await asyncio.sleep(POLL_S)
         log.info("leading as %s", self._election.identity)
 
@@ -103,12 +103,12 @@ class LeaderLock:
             return True
         except (Conflict, NotFound):
             with suppress(KubeError, TimeoutError):
-                await self._look()
+                await self._read()
         except (KubeError, TimeoutError) as error:
             log.info("the leader lock was not renewed: %s; again", error or "no answer in time")
         return False
 
-    async def _look(self) -> None:
+    async def _read(self) -> None:
         try:
             async with asyncio.timeout(REQUEST_S):
                 record = _record(await self._kube.get("Lease", self._namespace, LEASE))
@@ -129,10 +129,10 @@ class LeaderLock:
     def _holder(self) -> str:
         return ("" if self._election.seen is None else self._election.seen.holder) or "nobody"
 
-    def _tell(self, text: str) -> None:
+    def _log_once(self, text: str) -> None:
         """Logs a state once, not at each look."""
-        if text != self._told:
-            self._told = text
+        if text != self._last_logged:
+            self._last_logged = text
             log.info("%s", text)
 
 

@@ -43,7 +43,7 @@ def text_in(secret: Mapping[str, Any]) -> str | None:
     return key if len(key) >= SHORTEST and key.isprintable() else None
 
 
-def what_is_wrong(secret: Mapping[str, Any], wanted: str) -> str:
+def secret_problem(secret: Mapping[str, Any], wanted: str) -> str:
     """Why there is no key to be had, as the end of a sentence."""
     if not (secret.get("data") or {}).get(FIELD):
         return f"has no `{FIELD}`"

@@ -37,10 +37,10 @@ def arrival_of(load: LoadTest) -> Arrival:
 
 def keys_of(load: LoadTest) -> Keys:
     """Converts the spec's keys; omitted fields take the defaults of `Keys`."""
-    said = load.spec.keys.model_dump(exclude_none=True)
-    if (every := said.pop("move_every", None)) is not None:
-        said["move_every_ms"] = round(Duration(every).ms)
-    return Keys(**said)
+    settings = load.spec.keys.model_dump(exclude_none=True)
+    if (every := settings.pop("move_every", None)) is not None:
+        settings["move_every_ms"] = round(Duration(every).ms)
+    return Keys(**settings)
 
 
 def shape_of(load: LoadTest) -> Shape | None:
@@ -125,8 +125,8 @@ def load_children(
     """
     name = load.metadata.name
     labels = child_labels(APP, COMPONENT, name, load.spec.system.kind, load.spec.system.name)
-    said = load_config(load, members, seed, speaks=speaks, login=login)
-    config = config_map(f"{name}-load-config", "LoadTest", load.metadata, labels, said)
+    settings = load_config(load, members, seed, speaks=speaks, login=login)
+    config = config_map(f"{name}-load-config", "LoadTest", load.metadata, labels, settings)
     pod = {
         "apiVersion": "v1",
         "kind": "Pod",

@@ -8,7 +8,7 @@ import msgspec
 from pydantic import ValidationError
 
 from faultlab.contract.load import LoadOffer, LoadStatus
-from faultlab_operator.children.ownership import controller_uid, is_going
+from faultlab_operator.children.ownership import controller_uid, is_terminating
 from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberUnreachable, Refused
@@ -51,7 +51,7 @@ class LoadTestReconciler:
         """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         services = self._services
         obj = services.cache.get(*key)
-        if obj is None or is_going(obj):
+        if obj is None or is_terminating(obj):
             self._counted.pop(key, None)
             services.loads.forget(key.namespace, key.name)
             return None
@@ -63,7 +63,7 @@ class LoadTestReconciler:
         pod = services.cache.get("Pod", key.namespace, load_pod_name(key.name))
         if pod is not None and controller_uid(pod) != load.metadata.uid:
             message = f"an earlier pod {load_pod_name(key.name)} is still there; it must go first"
-            await self._say(load, "Waiting", False, "WaitingForPredecessor", message)
+            await self._write_status(load, "Waiting", False, "WaitingForPredecessor", message)
             return WAITING_S
         if pod is None:
             services.loads.forget(key.namespace, key.name)
@@ -77,7 +77,7 @@ class LoadTestReconciler:
                     f"the load's pod {load.status.pod} was deleted, and a load runs once: delete this "
                     "LoadTest and apply it again"
                 )
-                await self._say(load, "Failed", False, "PodGone", message)
+                await self._write_status(load, "Failed", False, "PodGone", message)
             return None
         namespace, system = load.metadata.namespace, load.spec.system
         found = self._services.cache.get(system.kind, namespace, system.name)
@@ -86,7 +86,7 @@ class LoadTestReconciler:
                 f"there is no {system.kind} {system.name} in namespace {namespace}: create it, or write "
                 "another name in spec.system"
             )
-            await self._say(load, "Waiting", False, "SystemNotFound", message)
+            await self._write_status(load, "Waiting", False, "SystemNotFound", message)
             return WAITING_S
         kind = SYSTEMS[system.kind]
         resource = kind.resource.parse(found)
@@ -94,7 +94,7 @@ class LoadTestReconciler:
         if ready is None or ready.status != "True":
             why = f": {ready.message}" if ready is not None and ready.message else ""
             message = f"{system.kind} {system.name} is not Ready yet{why}"
-            await self._say(load, "Waiting", False, "SystemNotReady", message)
+            await self._write_status(load, "Waiting", False, "SystemNotReady", message)
             return WAITING_S
         return await self._start(load, kind, resource)
 
@@ -112,11 +112,11 @@ class LoadTestReconciler:
             for child in children:
                 await self._services.kube.apply(child)
         except Refused as error:
-            await self._say(
+            await self._write_status(
                 load, "Waiting", False, "ChildRefused", f"the API server refused a child: {error}"
             )
             return REFUSED_S
-        await self._say(
+        await self._write_status(
             load,
             "Starting",
             False,
@@ -130,18 +130,18 @@ class LoadTestReconciler:
         services = self._services
         address = (pod.get("status") or {}).get("podIP")
         ended = (pod.get("status") or {}).get("phase") in ("Failed", "Succeeded")
-        if address and not ended and not is_going(pod):
+        if address and not ended and not is_terminating(pod):
             services.loads.follow(key.namespace, key.name, address)
         else:
             services.loads.forget(key.namespace, key.name)
         status = services.loads.status(key.namespace, key.name)
         name = pod["metadata"]["name"]
         if ended and load.status.phase != "Finished":
-            await self._say(load, "Failed", False, "PodEnded", _why_ended(pod), pod=name)
+            await self._write_status(load, "Failed", False, "PodEnded", _why_ended(pod), pod=name)
             return None
         if status is None:
             if load.status.phase != "Finished":
-                await self._say(load, "Starting", False, "Starting", _why_pending(pod), pod=name)
+                await self._write_status(load, "Starting", False, "Starting", _why_pending(pod), pod=name)
             return WAITING_S
         await self._follow(load, status)
         now = services.clock.monotonic()
@@ -150,7 +150,9 @@ class LoadTestReconciler:
         if phase == load.status.phase and wait > 0:
             return wait
         self._counted[key] = now
-        await self._say(load, phase, phase == "Running", phase, _words(status), pod=name, numbers=status)
+        await self._write_status(
+            load, phase, phase == "Running", phase, _describe(status), pod=name, numbers=status
+        )
         return None if phase in ("Finished", "Failed") else WAITING_S
 
     async def _follow(self, load: LoadTest, status: LoadStatus) -> None:
@@ -165,7 +167,7 @@ class LoadTestReconciler:
         except MemberUnreachable as error:
             log.warning("%s; it is tried again", error)
 
-    async def _say(
+    async def _write_status(
         self,
         load: LoadTest,
         phase: str,
@@ -243,20 +245,20 @@ def _numbers(status: LoadStatus) -> dict[str, Any]:
     }
 
 
-def _words(status: LoadStatus) -> str:
+def _describe(status: LoadStatus) -> str:
     """Describes the actual load, and the requested load if it differs."""
     if status.message:
         return status.message
     wanted = status.users if status.told is None else status.told.users
     if status.times is not None:
         wanted = status.users_wanted
-    said = f"{status.users} users" if status.users == wanted else f"{status.users} of {wanted} users"
-    said = f"{said}; {status.phase}"
+    message = f"{status.users} users" if status.users == wanted else f"{status.users} of {wanted} users"
+    message = f"{message}; {status.phase}"
     done, due = status.window.operations_per_second, status.offered_per_second
     if status.phase == "running" and due is not None and done < KEEPS_UP * due:
-        said = f"{said}, with {done:.0f} of the {due:.0f} operations/s that are due"
+        message = f"{message}, with {done:.0f} of the {due:.0f} operations/s that are due"
     changes = [change.message for change in status.changes if change.by != "machine"]
-    return f"{said}; {changes[-1]}" if changes else said
+    return f"{message}; {changes[-1]}" if changes else message
 
 
 def _why_pending(pod: Mapping[str, Any]) -> str:

@@ -21,7 +21,7 @@ time; only a start that is later by more is another one."""
 
 class _Change(NamedTuple):
     type: str
-    said: str
+    description: str
     """The text that follows the member's name."""
     weight: Weight = "news"
 
@@ -43,15 +43,17 @@ class Changes:
         again = (
             started is not None and self._started is not None and started > self._started + START_TOLERANCE
         )
-        told: list[tuple[_Change, datetime]] = []
+        timed_changes: list[tuple[_Change, datetime]] = []
         if before is None or again:
             self._started, self._next_id = started, 1
             self._incarnation = rfc3339(started or now)
-            said = "started again" if again else f"runs as {status.role}" if status.role else "runs"
-            told.append((_Change("Started", said, "news" if again else "detail"), min(started or now, now)))
+            description = "started again" if again else f"runs as {status.role}" if status.role else "runs"
+            timed_changes.append(
+                (_Change("Started", description, "news" if again else "detail"), min(started or now, now))
+            )
             before = None
-        told += [(change, now) for change in _between(before, status)]
-        return [self._event(status, change, at, monotonic_ns) for change, at in told]
+        timed_changes += [(change, now) for change in _between(before, status)]
+        return [self._event(status, change, at, monotonic_ns) for change, at in timed_changes]
 
     def _event(self, status: MemberStatus, change: _Change, at: datetime, monotonic_ns: int) -> MemberEvent:
         number, self._next_id = self._next_id, self._next_id + 1
@@ -65,7 +67,7 @@ class Changes:
             incarnation=self._incarnation,
             role=status.role,
             leader=status.leader,
-            message=f"{status.member} {change.said}",
+            message=f"{status.member} {change.description}",
             weight=change.weight,
         )
 
@@ -76,8 +78,8 @@ def present(status: MemberStatus, now: datetime) -> list[MemberEvent]:
     These events are of no process's life: their `incarnation` is empty, since the member itself may yet tell
     the same.
     """
-    told = Changes().since(status, now, 0)
-    return [msgspec.structs.replace(event, incarnation="") for event in told[1:] or told]
+    timed_changes = Changes().since(status, now, 0)
+    return [msgspec.structs.replace(event, incarnation="") for event in timed_changes[1:] or timed_changes]
 
 
 def _between(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:

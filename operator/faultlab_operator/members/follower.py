@@ -26,14 +26,14 @@ log = logging.getLogger(__name__)
 
 FAST_S: Final = 0.3
 """Between polls while somebody is in a hurry or the cluster is not settled."""
-LOOK_S: Final = 0.1
+POLL_INTERVAL_S: Final = 0.1
 """The same of a member that tells no events: a change of leader is known as exactly as that."""
 SLOW_S: Final = 2.0
 POLL_TIMEOUT_S: Final = 1.0
 RECONNECT_S: Final = (0.05, 0.1, 0.2, 0.5, 1.0)
 """After the first, second, ... break of the event stream in a row; the last for all further ones."""
 
-Look = Callable[[str, str], Awaitable[MemberStatus]]
+StatusPoll = Callable[[str, str], Awaitable[MemberStatus]]
 """Asks the member of a name at an address what it is. Raises MemberUnreachable, OSError or TimeoutError where
 it does not say; is given up after POLL_TIMEOUT_S."""
 
@@ -44,7 +44,8 @@ class MemberFollower:
     `on_status` is called after each poll whose outcome differs in anything but indexes, `on_event`
     once for each event, in order; a gap in the ids of one process is counted in `lost`.
 
-    `says`: what its `/status` is. With a `look`, the member is asked by that, and nothing else of it is used.
+    `status_type`: what its `/status` is. With a `fetch_status`, the member is asked by that, and nothing else
+    of it is used.
     """
 
     def __init__(
@@ -58,8 +59,8 @@ class MemberFollower:
         on_event: Callable[[MemberEvent], None],
         port: int = ADMIN_PORT,
         uid: str = "",
-        says: type[MemberStatus] = MemberStatus,
-        look: Look | None = None,
+        status_type: type[MemberStatus] = MemberStatus,
+        fetch_status: StatusPoll | None = None,
     ) -> None:
         self.name = name
         self.address = address
@@ -68,8 +69,8 @@ class MemberFollower:
         self.view = MemberView(name=name, reachable=False)
         self.lost = 0
         self._http = http
-        self._decode = msgspec.json.Decoder(says).decode
-        self.look = look
+        self._decode = msgspec.json.Decoder(status_type).decode
+        self.fetch_status = fetch_status
         self._changes = Changes()
         self.base = f"http://{url_host(address)}:{port}"
         """URL of its admin port."""
@@ -85,7 +86,7 @@ class MemberFollower:
         self._last_started_at: str | None = None
         """`startedAt` of the process that sent it."""
         self._tasks = [asyncio.create_task(self._poll(), name=f"poll {name}")]
-        if look is None:
+        if fetch_status is None:
             self._tasks.append(asyncio.create_task(self._follow_events(), name=f"events {name}"))
 
     def poll_now(self) -> None:
@@ -99,11 +100,11 @@ class MemberFollower:
 
     async def _ask(self) -> MemberStatus:
         """Raises MemberUnreachable."""
-        if self.look is None:
+        if self.fetch_status is None:
             return await self._status()
         try:
             async with asyncio.timeout(POLL_TIMEOUT_S):
-                return await self.look(self.name, self.address)
+                return await self.fetch_status(self.name, self.address)
         except (OSError, TimeoutError) as error:
             raise MemberUnreachable(f"{self.name}: {error or type(error).__name__}") from error
         except MemberUnreachable:
@@ -142,14 +143,14 @@ class MemberFollower:
         if turn > self._answered:  # else a later question was answered before this one
             self._answered = turn
             self._see(MemberView(self.name, reachable=True, status=status))
-            if self.look is not None:
+            if self.fetch_status is not None:
                 for event in self._changes.since(status, datetime.now(UTC), time.monotonic_ns()):
                     self._on_event(event)
         return True
 
     def _see(self, view: MemberView) -> None:
         before, self.view = self.view, view
-        if _news(view) != _news(before):
+        if _significant_fields(view) != _significant_fields(before):
             self._on_status()
 
     async def _poll(self) -> None:
@@ -164,7 +165,7 @@ class MemberFollower:
 
     def _pause_s(self) -> float:
         if self._hurried():
-            return FAST_S if self.look is None else LOOK_S
+            return FAST_S if self.fetch_status is None else POLL_INTERVAL_S
         return FAST_S if self._failures else SLOW_S
 
     async def _follow_events(self) -> None:
@@ -212,6 +213,6 @@ class MemberFollower:
             self.poll_now()
 
 
-def _news(view: MemberView) -> tuple[object, ...]:
+def _significant_fields(view: MemberView) -> tuple[object, ...]:
     """Returns the fields whose changes are worth a notification; indexes change all the time."""
     return view.reachable, *(view.status.news() if view.status is not None else ())

@@ -14,7 +14,7 @@ from faultlab.contract.member import MemberEvent, MemberStatus
 from faultlab.contract.ports import ADMIN_PORT
 from faultlab.contract.run import MemberView
 from faultlab_operator.core.keys import Key
-from faultlab_operator.members.follower import Look, MemberFollower
+from faultlab_operator.members.follower import MemberFollower, StatusPoll
 
 log = logging.getLogger(__name__)
 
@@ -80,17 +80,17 @@ class MembersHub:
         expected: tuple[str, ...],
         addresses: Mapping[str, str],
         uids: Mapping[str, str] | None = None,
-        look: Look | None = None,
+        fetch_status: StatusPoll | None = None,
         *,
-        says: type[MemberStatus] = MemberStatus,
+        status_type: type[MemberStatus] = MemberStatus,
     ) -> None:
         """Follows exactly these members: `expected` are all names, `addresses` those with a pod IP.
 
         With their pods' `uids`, a pod that was replaced at the same address is known to be another,
         of which nothing is known yet.
 
-        Members have the lab's own admin port, and `says` is the document of their `/status`. Others are asked
-        by `look`, the one that was given last; often only while somebody hurries.
+        Members have the lab's own admin port, and `status_type` is the document of their `/status`. Others
+        are asked by `fetch_status`, the one that was given last; often only while somebody hurries.
         """
         uids = uids or {}
         cluster = self._cluster(system)
@@ -100,19 +100,19 @@ class MembersHub:
                 cluster.drop(member)
         for member, address in addresses.items():
             if member in cluster.followers:
-                cluster.followers[member].look = look
+                cluster.followers[member].fetch_status = fetch_status
             else:
                 cluster.followers[member] = MemberFollower(
                     self._http,
                     member,
                     address,
-                    hurried=cluster.is_unsettled if look is None else cluster.is_hurried,
-                    on_status=lambda: self._tell(cluster),
+                    hurried=cluster.is_unsettled if fetch_status is None else cluster.is_hurried,
+                    on_status=lambda: self._notify(cluster),
                     on_event=lambda event: self._take(cluster, event),
                     port=self._port,
                     uid=uids.get(member, ""),
-                    says=says,
-                    look=look,
+                    status_type=status_type,
+                    fetch_status=fetch_status,
                 )
 
     def forget(self, system: Key) -> None:
@@ -202,7 +202,7 @@ class MembersHub:
 
     @contextmanager
     def hurried(self, system: Key) -> Iterator[None]:
-        """While inside, the cluster's members are polled every FAST_S, or looked at every LOOK_S."""
+        """While inside, the cluster's members are polled every FAST_S, or looked at every POLL_INTERVAL_S."""
         cluster = self._cluster(system)
         cluster.in_a_hurry += 1
         for follower in cluster.followers.values():
@@ -223,6 +223,6 @@ class MembersHub:
             except Exception:
                 log.exception("a subscriber of %s failed at event %s", cluster.key, event)
 
-    def _tell(self, cluster: _Cluster) -> None:
+    def _notify(self, cluster: _Cluster) -> None:
         for listener in self._listeners:
             listener(cluster.key)

@@ -100,7 +100,7 @@ class LoadsHub:
             if known.address == address:
                 return
             self.forget(namespace, name)
-        on_status = functools.partial(self._tell, key) if tells else _nobody_listens
+        on_status = functools.partial(self._notify, key) if tells else _nobody_listens
         self._loads[key] = _Load(self._http, name, address, self._port, on_status)
 
     def forget(self, namespace: str, name: str) -> None:
@@ -158,23 +158,23 @@ class LoadsHub:
 
         Raises MemberUnreachable if the load pod does not take it, as one of an earlier release does not.
         """
-        await self._post(namespace, name, "lab", msgspec.json.encode(news), look_after=False)
+        await self._post(namespace, name, "lab", msgspec.json.encode(news), poll_after=False)
 
     async def _post(
-        self, namespace: str, name: str, what: str, body: bytes, *, look_after: bool = True
+        self, namespace: str, name: str, what: str, body: bytes, *, poll_after: bool = True
     ) -> None:
-        """`look_after`: what the load does may have changed."""
+        """`poll_after`: what the load does may have changed."""
         load = self._at(namespace, name)
         try:
             async with self._http.post(
                 f"{load.base}/faultlab/{what}", data=body, timeout=aiohttp.ClientTimeout(total=5)
             ) as response:
                 if response.status >= 300:
-                    said = (await response.text()).strip()
-                    raise MemberUnreachable(f"load {name} answered {response.status} to {what}: {said}")
+                    detail = (await response.text()).strip()
+                    raise MemberUnreachable(f"load {name} answered {response.status} to {what}: {detail}")
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             raise MemberUnreachable(f"load {name}: {what}: {error or type(error).__name__}") from error
-        if look_after:
+        if poll_after:
             load.now.set()
 
     async def fetch_history(
@@ -240,7 +240,7 @@ class LoadsHub:
             raise MemberUnreachable(f"load {namespace}/{name} has no running pod")
         return load
 
-    def _tell(self, key: tuple[str, str]) -> None:
+    def _notify(self, key: tuple[str, str]) -> None:
         for listener in self._listeners:
             listener(*key)
 

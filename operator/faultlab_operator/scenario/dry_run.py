@@ -37,16 +37,16 @@ async def refusals(services: Services, scenario: Scenario, seed: int) -> tuple[s
 
     Raises KubeError where the API server could not be asked.
     """
-    said = [*_not_allowed(services, scenario), *objections(scenario)]
-    said += [*beyond_judging(scenario, services.cache), *without_aim(scenario)]
+    problems = [*_not_allowed(services, scenario), *objections(scenario)]
+    problems += [*unsupported_expectations(scenario, services.cache), *faults_without_targets(scenario)]
     found = await asyncio.gather(
         *(_missing(services, scenario, system) for system in guests(scenario)),
         *(_tried(services, each) for each in (*everything(scenario, seed), *changed_manifests(scenario))),
     )
-    return (*said, *(each for each in found if each))
+    return (*problems, *(each for each in found if each))
 
 
-def beyond_judging(scenario: Scenario, cache: Cache | None = None) -> list[str]:
+def unsupported_expectations(scenario: Scenario, cache: Cache | None = None) -> list[str]:
     """Reports the expectations that none of the scenario's systems supports. `cache` has those that are its
     guests."""
     own, parts = own_systems(scenario), list[str]()
@@ -59,7 +59,7 @@ def beyond_judging(scenario: Scenario, cache: Cache | None = None) -> list[str]:
     return expectations.expectation_errors(expect, kinds, parts, has_load=has_load)
 
 
-def without_aim(scenario: Scenario) -> list[str]:
+def faults_without_targets(scenario: Scenario) -> list[str]:
     """Faults of which nobody can tell whom they are for."""
     faults = [fault_manifest(scenario, index, "", 0) for index in range(len(scenario.spec.timeline))]
     return [
@@ -88,9 +88,9 @@ async def _tried(services: Services, manifest: Mapping[str, Any]) -> str:
     return ""
 
 
-def objection(manifest: Mapping[str, Any], said: str) -> str:
-    """`said` is what an API server answered to this part of a scenario."""
-    return f"{manifest['kind']} {manifest['metadata']['name']} is refused: {said}"
+def objection(manifest: Mapping[str, Any], message: str) -> str:
+    """`message` is what an API server answered to this part of a scenario."""
+    return f"{manifest['kind']} {manifest['metadata']['name']} is refused: {message}"
 
 
 async def _missing(services: Services, scenario: Scenario, system: Key) -> str:

@@ -41,11 +41,11 @@ class JudgeProcess:
             return
         try:
             async with asyncio.timeout(self._timeout_s):
-                _, said = await process.communicate()
+                _, error_output = await process.communicate()
             if process.returncode != 0:
-                last = said.decode(errors="replace").strip().splitlines()[-1:]
+                last = error_output.decode(errors="replace").strip().splitlines()[-1:]
                 self.error = f"the judge ended with code {process.returncode}: {' '.join(last)[:500]}"
-                log.warning("%s\n%s", self.error, said.decode(errors="replace"))
+                log.warning("%s\n%s", self.error, error_output.decode(errors="replace"))
         except TimeoutError:
             self.error = f"the judge took longer than {self._timeout_s:.0f} s"
         finally:

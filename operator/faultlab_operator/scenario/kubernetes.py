@@ -41,13 +41,13 @@ from faultlab_operator.scenario.world import (
     Cleanup,
     CollectHistory,
     CreateFault,
+    DryRun,
     FinishLoad,
     HealFault,
     Judge,
     LoadSeen,
     Observation,
     OfferAtMost,
-    TryOut,
 )
 from faultlab_operator.services import Services
 
@@ -76,7 +76,7 @@ class KubernetesWorld:
         scenario, cache, run = self._scenario, self._services.cache, self._run
         name, load = load_name(scenario), self._see_load()
         run.note_load(name, load.status)
-        run.listening.look(scenario)
+        run.listening.refresh(scenario)
         document = run.verdict()
         faults = observation.see_faults(scenario, cache)
         self.seen = Observation(
@@ -95,7 +95,7 @@ class KubernetesWorld:
     async def perform(self, action: Action) -> None:
         """Raises what the API server or a pod answers; the state machine asks again."""
         match action:
-            case TryOut():
+            case DryRun():
                 self._run.refusals = await refusals(self._services, self._scenario, self._seed)
             case ApplySystem(key):
                 await self._apply_system(key)
@@ -125,7 +125,7 @@ class KubernetesWorld:
 
     def _see_load(self) -> LoadSeen:
         if self._scenario.spec.load is None:
-            return self._run.writers.look(writers(self._scenario, self._services.cache))
+            return self._run.writers.refresh(writers(self._scenario, self._services.cache))
         status = self._services.loads.status(self._namespace, load_name(self._scenario))
         return observation.see_load(self._scenario, self._services.cache, status)
 

@@ -43,7 +43,7 @@ def lacks_baseline(status: LoadStatus) -> bool:
     return max(pace.p50_ms or 0.0, status.window.p50_ms or 0.0) > LATE_MS
 
 
-def rate_to_go_down_to(spec: ScenarioSpec, status: LoadStatus) -> float | None:
+def reduced_rate(spec: ScenarioSpec, status: LoadStatus) -> float | None:
     """Operations a second that the machine should manage; None while it does, or cannot be said not to."""
     offered, pace = status.offered_per_second, status.pace
     if offered is None or pace is None or pace.seconds < MEASURED_S or not pace.operations_per_second:

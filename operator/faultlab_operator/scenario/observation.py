@@ -155,7 +155,7 @@ def _plain(scenario: Scenario, found: Plain, cache: Cache) -> SystemSeen:
     return replace(
         seen,
         ready=not missing,
-        message="; ".join(said for said in (missing, why) if said) if missing else "",
+        message="; ".join(text for text in (missing, why) if text) if missing else "",
         complaint=why if missing else "",
     )
 

@@ -17,7 +17,7 @@ from datetime import datetime, timedelta
 
 from faultlab.contract.run import Phase, PhaseRecord, Verdict
 from faultlab_operator.common.times import format_time, parse_time
-from faultlab_operator.scenario.load_calibration import lacks_baseline, rate_to_go_down_to, seems_behind
+from faultlab_operator.scenario.load_calibration import lacks_baseline, reduced_rate, seems_behind
 from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.spec_patches import Changed, changes_of
@@ -30,13 +30,13 @@ from faultlab_operator.scenario.world import (
     Cleanup,
     CollectHistory,
     CreateFault,
+    DryRun,
     FaultSeen,
     FinishLoad,
     HealFault,
     Judge,
     Observation,
     OfferAtMost,
-    TryOut,
 )
 
 WARM_UP_PATIENCE_S = 15.0
@@ -54,7 +54,7 @@ LAST_COLLECT_S = 5.0
 CHECK_TIMEOUT_S = 90.0
 AT_ONCE_S = 0.05
 """After what is done once it was asked for; asked for again, it does not keep anybody busy."""
-LOOK_S = 0.25
+POLL_INTERVAL_S = 0.25
 """Between two looks while nothing is known to be due."""
 MAX_REASONS = 16
 """Further ones are dropped: the first say why."""
@@ -104,7 +104,7 @@ class Step:
 
     progress: Progress
     actions: tuple[Action, ...] = ()
-    look_after_s: float | None = LOOK_S
+    look_after_s: float | None = POLL_INTERVAL_S
     """None: never again."""
 
 
@@ -121,7 +121,7 @@ def plan(name: str, spec: ScenarioSpec, progress: Progress, seen: Observation, n
         ended = _must_break_off(spec, progress, seen, now)
         if ended:
             return Step(progress.break_off(ended, now), look_after_s=0.0)
-    return _PHASES[progress.phase](_Look(name, spec, progress, seen, now))
+    return _PHASES[progress.phase](_Context(name, spec, progress, seen, now))
 
 
 def waits_for(seen: Observation) -> str:
@@ -143,7 +143,7 @@ def timeline_ms(spec: ScenarioSpec) -> float:
 
 
 @dataclass(frozen=True)
-class _Look:
+class _Context:
     name: str
     spec: ScenarioSpec
     progress: Progress
@@ -167,7 +167,7 @@ class _Look:
         refused = replace(self.progress, refused="; ".join(reasons), reasons=reasons, in_use=in_use)
         return Step(refused.enter("Done", self.now), look_after_s=None)
 
-    def wait(self, *actions: Action, look_after_s: float = LOOK_S) -> Step:
+    def wait(self, *actions: Action, look_after_s: float = POLL_INTERVAL_S) -> Step:
         return Step(self.progress, actions, look_after_s)
 
     def break_off(self, reason: str) -> Step:
@@ -201,50 +201,50 @@ def _timeout_reason(spec: ScenarioSpec, phase: Phase, seen: Observation) -> str:
     return f"the run took longer than its timeout of {spec.timeout}"
 
 
-def _pending(look: _Look) -> Step:
+def _pending(context: _Context) -> Step:
     """Nothing begins unless everything that the run will create would be taken."""
-    foreign = [each.foreign for each in look.seen.systems.values() if each.foreign]
-    if look.seen.load.foreign:
-        foreign.append(look.seen.load.foreign)
+    foreign = [each.foreign for each in context.seen.systems.values() if each.foreign]
+    if context.seen.load.foreign:
+        foreign.append(context.seen.load.foreign)
     if foreign:
-        return look.refuse(foreign[:1], in_use=True)
-    if look.seen.refusals is None:
-        return look.wait(TryOut(), look_after_s=AT_ONCE_S)
-    return look.refuse(look.seen.refusals) if look.seen.refusals else look.on_to("Deploy")
+        return context.refuse(foreign[:1], in_use=True)
+    if context.seen.refusals is None:
+        return context.wait(DryRun(), look_after_s=AT_ONCE_S)
+    return context.refuse(context.seen.refusals) if context.seen.refusals else context.on_to("Deploy")
 
 
-def _deploy(look: _Look) -> Step:
-    missing = [key for key, each in look.seen.systems.items() if not each.exists and not each.guest]
+def _deploy(context: _Context) -> Step:
+    missing = [key for key, each in context.seen.systems.items() if not each.exists and not each.guest]
     if not missing:
-        return look.on_to("Healthy")
-    foreign = [each.foreign for each in look.seen.systems.values() if each.foreign]
+        return context.on_to("Healthy")
+    foreign = [each.foreign for each in context.seen.systems.values() if each.foreign]
     if foreign:
-        return look.break_off(foreign[0])
-    return look.wait(*(ApplySystem(key) for key in missing))
+        return context.break_off(foreign[0])
+    return context.wait(*(ApplySystem(key) for key in missing))
 
 
-def _healthy(look: _Look) -> Step:
-    unready = {key: each for key, each in look.seen.systems.items() if not each.ready}
+def _healthy(context: _Context) -> Step:
+    unready = {key: each for key, each in context.seen.systems.items() if not each.ready}
     if not unready:
-        return look.on_to("WarmUp")
+        return context.on_to("WarmUp")
     gone = [key for key, each in unready.items() if not each.exists and not each.guest]
-    return look.wait(*(ApplySystem(key) for key in gone))
+    return context.wait(*(ApplySystem(key) for key in gone))
 
 
-def _warm_up(look: _Look) -> Step:
+def _warm_up(context: _Context) -> Step:
     """The load's first `duration`, and longer while it is below the minimum or the machine is behind with it,
     within WARM_UP_PATIENCE_S. A machine that does not manage the load is offered less.
 
     Whether it was fast enough in the end is judged from the history.
     """
-    seen, spec = look.seen, look.spec
+    seen, spec = context.seen, context.spec
     if seen.load.foreign:
-        return look.break_off(seen.load.foreign)
+        return context.break_off(seen.load.foreign)
     if seen.load.status is not None and seen.load.status.phase == "stopped":
-        return look.break_off("the load was stopped before anything was broken")
+        return context.break_off("the load was stopped before anything was broken")
     running = seen.load.status is not None and seen.load.status.phase == "running"
     if not running:
-        return look.wait(*(() if seen.load.exists else (ApplyLoad(),)))
+        return context.wait(*(() if seen.load.exists else (ApplyLoad(),)))
     assert seen.load.status is not None
     status = seen.load.status
     since_ns = status.running_since_monotonic_ns
@@ -254,14 +254,14 @@ def _warm_up(look: _Look) -> Step:
     # Counted from the first answer: a slow start must not use up the time for finding a rate.
     patient = -left_s < WARM_UP_PATIENCE_S
     too_slow = status.window.ok < spec.warm_up.minimum_operations_per_second or seems_behind(status)
-    lower = rate_to_go_down_to(spec, status)
+    lower = reduced_rate(spec, status)
     if lower is not None and patient:
-        return look.wait(OfferAtMost(lower))
+        return context.wait(OfferAtMost(lower))
     if left_s > 0 or (too_slow and patient):
-        return look.wait(look_after_s=min(max(left_s, 0.1), LOOK_S))
+        return context.wait(look_after_s=min(max(left_s, 0.1), POLL_INTERVAL_S))
     if _has_plan(spec) and not (status.told and status.told.begin):
-        return look.wait(BeginPlan(), look_after_s=AT_ONCE_S)
-    return look.on_to("Fault")
+        return context.wait(BeginPlan(), look_after_s=AT_ONCE_S)
+    return context.on_to("Fault")
 
 
 def _has_plan(spec: ScenarioSpec) -> bool:
@@ -274,79 +274,79 @@ def _load_is_over(seen: Observation) -> bool:
     return seen.load.status is not None and bool(seen.load.status.ended)
 
 
-def _fault(look: _Look) -> Step:
-    if _load_is_over(look.seen):
-        return look.on_to("Heal")
-    elapsed = look.seconds_in("Fault")
-    if (calibrating := _recalibrate(look, elapsed)) is not None:
+def _fault(context: _Context) -> Step:
+    if _load_is_over(context.seen):
+        return context.on_to("Heal")
+    elapsed = context.seconds_in("Fault")
+    if (calibrating := _recalibrate(context, elapsed)) is not None:
         return calibrating
     actions: list[Action] = []
-    waits = [LOOK_S]
+    waits = [POLL_INTERVAL_S]
     all_over = True
-    for index, entry in enumerate(look.spec.timeline):
-        name = fault_name(look.name, index)
-        fault = look.seen.faults.get(name)
+    for index, entry in enumerate(context.spec.timeline):
+        name = fault_name(context.name, index)
+        fault = context.seen.faults.get(name)
         if fault is None:
             all_over = False
-            due_in = max(entry.at.seconds - elapsed, _kept_apart(look, entry.at.seconds))
+            due_in = max(entry.at.seconds - elapsed, _kept_apart(context, entry.at.seconds))
             if due_in <= 0:
                 actions.append(CreateFault(index, name))
             else:
                 waits.append(due_in)
         elif fault.refused:
-            return look.break_off(f"{name} was refused: {fault.refused}")
+            return context.break_off(f"{name} was refused: {fault.refused}")
         else:
             all_over = all_over and fault.over
-    changes, unchanged = _changes(look, elapsed, waits)
+    changes, unchanged = _changes(context, elapsed, waits)
     if all_over and not unchanged:
-        return look.on_to("Heal")
-    slack_s = CHANGE_PATIENCE_S if look.spec.changes else WARM_UP_PATIENCE_S + FAULT_SLACK_S
-    if elapsed > timeline_ms(look.spec) / 1000 + slack_s:
-        return look.break_off(unchanged if all_over else "the timeline did not end in time")
+        return context.on_to("Heal")
+    slack_s = CHANGE_PATIENCE_S if context.spec.changes else WARM_UP_PATIENCE_S + FAULT_SLACK_S
+    if elapsed > timeline_ms(context.spec) / 1000 + slack_s:
+        return context.break_off(unchanged if all_over else "the timeline did not end in time")
     actions += changes
-    return look.wait(*actions, look_after_s=min(waits))
+    return context.wait(*actions, look_after_s=min(waits))
 
 
-def _recalibrate(look: _Look, elapsed_s: float) -> Step | None:
+def _recalibrate(context: _Context, elapsed_s: float) -> Step | None:
     """Lowers the load and delays the first fault if the machine has fallen behind since the warm-up.
 
     The seconds before that fault are the run's baseline. A shape and changes keep their own schedule, so a
     scenario with either is not delayed.
     """
-    spec, status = look.spec, look.seen.load.status
-    if status is None or look.seen.faults or not spec.timeline or spec.changes or _has_plan(spec):
+    spec, status = context.spec, context.seen.load.status
+    if status is None or context.seen.faults or not spec.timeline or spec.changes or _has_plan(spec):
         return None
     first_s = min(entry.at.seconds for entry in spec.timeline)
     if elapsed_s > first_s + WARM_UP_PATIENCE_S or not lacks_baseline(status):
         return None
-    lower = rate_to_go_down_to(spec, status)
-    return look.wait() if lower is None else look.wait(OfferAtMost(lower))
+    lower = reduced_rate(spec, status)
+    return context.wait() if lower is None else context.wait(OfferAtMost(lower))
 
 
-def _kept_apart(look: _Look, at_s: float) -> float:
+def _kept_apart(context: _Context, at_s: float) -> float:
     """How much later a fault has to come for those before it, at most 0 if it need not. What a scenario shows
     may rest on their order and on the time between them, and a machine that is busy holds some up."""
     later = [0.0]
-    for index, entry in enumerate(look.spec.timeline):
+    for index, entry in enumerate(context.spec.timeline):
         before_s = at_s - entry.at.seconds
-        fault = look.seen.faults.get(fault_name(look.name, index))
+        fault = context.seen.faults.get(fault_name(context.name, index))
         if before_s <= 0 or (fault is not None and fault.over):
             continue
         if fault is None or fault.record.observed_at is None:
-            later.append(LOOK_S)
+            later.append(POLL_INTERVAL_S)
         else:
-            stood_s = (look.now - parse_time(fault.record.observed_at)).total_seconds()
+            stood_s = (context.now - parse_time(fault.record.observed_at)).total_seconds()
             later.append(before_s - APART_S - stood_s)
     return max(later)
 
 
-def _changes(look: _Look, elapsed_s: float, waits: list[float]) -> tuple[list[Action], str]:
+def _changes(context: _Context, elapsed_s: float, waits: list[float]) -> tuple[list[Action], str]:
     """Returns the changes that are due, and a description of those still pending. Adds to `waits` when the
     next is due."""
     actions: list[Action] = []
     unchanged = ""
-    wanted = changes_of(look.spec)
-    for key, system in look.seen.systems.items():
+    wanted = changes_of(context.spec)
+    for key, system in context.seen.systems.items():
         changes = wanted.get(Changed(key.kind, key.name), [])
         if system.changed < len(changes):
             unchanged = f"{key.name} was not changed in time"
@@ -360,49 +360,49 @@ def _changes(look: _Look, elapsed_s: float, waits: list[float]) -> tuple[list[Ac
     return actions, unchanged
 
 
-def _heal(look: _Look) -> Step:
-    standing = {name: fault for name, fault in look.seen.faults.items() if not fault.closed}
+def _heal(context: _Context) -> Step:
+    standing = {name: fault for name, fault in context.seen.faults.items() if not fault.closed}
     if not standing:
-        if not look.progress.broken_off:
-            return look.on_to("Settle")
-        return look.on_to("FinalRead" if look.seen.load.exists else "Check")
-    if look.seconds_in("Heal") > HEAL_TIMEOUT_S:
-        broken = replace(look, progress=replace(look.progress, broken_off=True))
+        if not context.progress.broken_off:
+            return context.on_to("Settle")
+        return context.on_to("FinalRead" if context.seen.load.exists else "Check")
+    if context.seconds_in("Heal") > HEAL_TIMEOUT_S:
+        broken = replace(context, progress=replace(context.progress, broken_off=True))
         reasons = [f"the heal of {name} was not verified in time" for name in standing]
-        return broken.on_to("FinalRead" if look.seen.load.exists else "Check", *reasons)
-    return look.wait(*(HealFault(name) for name, fault in standing.items() if _needs_heal(fault)))
+        return broken.on_to("FinalRead" if context.seen.load.exists else "Check", *reasons)
+    return context.wait(*(HealFault(name) for name, fault in standing.items() if _needs_heal(fault)))
 
 
 def _needs_heal(fault: FaultSeen) -> bool:
     return not fault.over
 
 
-def _settle(look: _Look) -> Step:
-    left = 0.0 if _load_is_over(look.seen) else look.spec.settle.seconds - look.seconds_in("Settle")
-    if look.seen.load.failed:
-        return look.on_to("FinalRead", f"the load failed: {look.seen.load.failed}")
-    if left > 0 and _timed_out(look.spec, look.progress, look.now):
-        return look.on_to("FinalRead", _timeout_reason(look.spec, "Settle", look.seen))
-    return look.wait(look_after_s=min(left, LOOK_S)) if left > 0 else look.on_to("FinalRead")
+def _settle(context: _Context) -> Step:
+    left = 0.0 if _load_is_over(context.seen) else context.spec.settle.seconds - context.seconds_in("Settle")
+    if context.seen.load.failed:
+        return context.on_to("FinalRead", f"the load failed: {context.seen.load.failed}")
+    if left > 0 and _timed_out(context.spec, context.progress, context.now):
+        return context.on_to("FinalRead", _timeout_reason(context.spec, "Settle", context.seen))
+    return context.wait(look_after_s=min(left, POLL_INTERVAL_S)) if left > 0 else context.on_to("FinalRead")
 
 
-def _final_read(look: _Look) -> Step:
+def _final_read(context: _Context) -> Step:
     """Has the load end itself; of a load that does not, the history so far is better than none."""
-    seen, elapsed_s = look.seen, look.seconds_in("FinalRead")
+    seen, elapsed_s = context.seen, context.seconds_in("FinalRead")
     limit_s = FINAL_READ_TIMEOUT_S
     late = () if elapsed_s <= limit_s else (f"the final read took longer than {limit_s:.0f} s",)
     if seen.history_collected:
-        return look.on_to("Check", *late, *_unread(seen))
+        return context.on_to("Check", *late, *_unread(seen))
     if seen.history_refused:
-        return look.on_to("Check", *late, seen.history_refused)
+        return context.on_to("Check", *late, seen.history_refused)
     patience_s = LAST_COLLECT_S + (0.0 if seen.load.failed else limit_s)
     if elapsed_s > patience_s:
-        return look.on_to("Check", *late, "the load's history could not be fetched")
+        return context.on_to("Check", *late, "the load's history could not be fetched")
     phase = seen.load.status.phase if seen.load.status is not None else None
     if phase == "finished" or seen.load.failed or late:
-        return look.wait(CollectHistory())
+        return context.wait(CollectHistory())
     # One that ended by itself has stopped, and waits to be finished.
-    return look.wait() if phase == "finishing" and not _load_is_over(seen) else look.wait(FinishLoad())
+    return context.wait() if phase == "finishing" and not _load_is_over(seen) else context.wait(FinishLoad())
 
 
 def _unread(seen: Observation) -> tuple[str, ...]:
@@ -411,14 +411,14 @@ def _unread(seen: Observation) -> tuple[str, ...]:
     return (f"the final read did not reach {unread} of the keys",) if unread else ()
 
 
-def _check(look: _Look) -> Step:
-    seen = look.seen
+def _check(context: _Context) -> Step:
+    seen = context.seen
     if seen.verdict is not None:
-        return _done(look.on_to("Done"), cleans_up(look.spec, seen.verdict))
-    if seen.judge_error or look.seconds_in("Check") > CHECK_TIMEOUT_S:
+        return _done(context.on_to("Done"), cleans_up(context.spec, seen.verdict))
+    if seen.judge_error or context.seconds_in("Check") > CHECK_TIMEOUT_S:
         reason = seen.judge_error or f"the judge took longer than {CHECK_TIMEOUT_S:.0f} s"
-        return _done(look.on_to("Done", reason), cleans_up(look.spec, None))
-    return look.wait(Judge())
+        return _done(context.on_to("Done", reason), cleans_up(context.spec, None))
+    return context.wait(Judge())
 
 
 def _done(step: Step, clean: bool) -> Step:
@@ -432,7 +432,7 @@ def cleans_up(spec: ScenarioSpec, verdict: Verdict | None) -> bool:
 
 _BEFORE_HEAL = frozenset({"Deploy", "Healthy", "WarmUp", "Fault"})
 
-_PHASES: dict[Phase, Callable[[_Look], Step]] = {
+_PHASES: dict[Phase, Callable[[_Context], Step]] = {
     "Pending": _pending,
     "Deploy": _deploy,
     "Healthy": _healthy,

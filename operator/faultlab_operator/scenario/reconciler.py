@@ -17,7 +17,7 @@ from faultlab_operator.errors import BadSpec, OperatorError, StorageError
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.cleanup import clean_up
-from faultlab_operator.scenario.collection.run_events import tell
+from faultlab_operator.scenario.collection.run_events import record_step
 from faultlab_operator.scenario.kubernetes import KubernetesWorld
 from faultlab_operator.scenario.phases import Progress, Step, cleans_up, plan, waits_for
 from faultlab_operator.scenario.progress import progress_of, report_url, set_progress, set_verdict
@@ -67,9 +67,9 @@ class ScenarioReconciler:
         if scenario.status.phase == "Done":
             await self._close_run(scenario.metadata.uid)
             return await self._tidy(scenario)
-        return await self._look(scenario)
+        return await self._advance(scenario)
 
-    async def _look(self, scenario: Scenario) -> float | None:
+    async def _advance(self, scenario: Scenario) -> float | None:
         status = scenario.status
         if status.seed is None:
             status.seed = scenario.spec.seed
@@ -85,7 +85,7 @@ class ScenarioReconciler:
         step = plan(scenario.metadata.name, scenario.spec, before, seen, self._services.clock.now())
         world.progress = step.progress
         problem = await self._perform(world, step)
-        tell(run.recorder, scenario, before, step.progress, seen, rfc3339(self._services.clock.now()))
+        record_step(run.recorder, scenario, before, step.progress, seen, rfc3339(self._services.clock.now()))
         await self._write(scenario, run, step, seen, problem)
         if step.progress.phase == "Done":
             await self._close_run(scenario.metadata.uid)
@@ -145,7 +145,7 @@ class ScenarioReconciler:
         now = self._services.clock.now()
         done = progress.phase == "Done"
         accepted = not progress.refused
-        said: list[tuple[str, bool, str, str]] = [
+        values: list[tuple[str, bool, str, str]] = [
             (
                 "Accepted",
                 accepted,
@@ -165,7 +165,7 @@ class ScenarioReconciler:
                 "; ".join([*status.reasons, *notes]) if done else "",
             ),
         ]
-        for kind, value, reason, message in said:
+        for kind, value, reason, message in values:
             status.conditions = set_condition(
                 status.conditions,
                 kind,
@@ -182,10 +182,10 @@ class ScenarioReconciler:
         obj = self._services.cache.get(KIND, scenario.metadata.namespace, scenario.metadata.name)
         if obj is None or obj["metadata"].get("uid") != scenario.metadata.uid:
             return
-        said = "; ".join(status.reasons) or "everything expected is proven"
+        summary = "; ".join(status.reasons) or "everything expected is proven"
         kind = "Normal" if status.verdict == "Pass" else "Warning"
         failover = f", failover {status.failover}" if document is not None and status.failover else ""
-        await self._services.kube.create_event(obj, kind, f"Verdict{status.verdict}", f"{said}{failover}")
+        await self._services.kube.create_event(obj, kind, f"Verdict{status.verdict}", f"{summary}{failover}")
 
     def _run(self, scenario: Scenario) -> OngoingRun:
         uid = scenario.metadata.uid

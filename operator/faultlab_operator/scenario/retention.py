@@ -112,7 +112,7 @@ def ending(run: StoredRun, scenario: Mapping[str, Any] | None, now: datetime) ->
     return msgspec.structs.replace(run.summary, phase="Abandoned", ended_at=format_time(now))
 
 
-class RunKeeper:
+class RunRetention:
     """Writes down how runs ended and removes what is beyond the bounds. One for the operator's life.
 
     Starts once the cache is filled: what is not in it counts as deleted.

@@ -20,7 +20,7 @@ from faultlab_operator.runs.record import (
     write_record,
 )
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.scenario.collection.event_collector import Listening
+from faultlab_operator.scenario.collection.event_collector import EventCollector
 from faultlab_operator.scenario.collection.external_histories import Writers
 from faultlab_operator.scenario.judge_process import JudgeProcess
 from faultlab_operator.scenario.manifests import systems_of
@@ -37,7 +37,7 @@ class OngoingRun:
     def __init__(self, services: Services, scenario: Scenario, directory: Path) -> None:
         self.directory = directory
         self.recorder = Recorder(directory)
-        self.listening = Listening(services, self.recorder)
+        self.listening = EventCollector(services, self.recorder)
         self.judge: JudgeProcess | None = None
         self.load_started_at: str | None = None
         self.history_complete = False

@@ -64,8 +64,8 @@ def run_record(
         members=members,
         passing={
             names[key]: tuple(sorted(gone))
-            for key, said in heard.items()
-            if key in names and (gone := said - {*members.get(names[key], ())})
+            for key, reporters in heard.items()
+            if key in names and (gone := reporters - {*members.get(names[key], ())})
         },
         kinds={names[key]: key.kind for key in names},
         existing=tuple(names[key] for key in guests(scenario)),

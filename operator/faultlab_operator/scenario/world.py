@@ -75,7 +75,7 @@ class Observation:
 
 
 @dataclass(frozen=True)
-class TryOut:
+class DryRun:
     """Find out whether everything that the scenario would create is taken. Nothing is created."""
 
 
@@ -145,7 +145,7 @@ class Cleanup:
 
 
 Action: TypeAlias = (
-    TryOut
+    DryRun
     | ApplySystem
     | ApplyLoad
     | OfferAtMost

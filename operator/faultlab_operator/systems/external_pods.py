@@ -7,7 +7,7 @@ from faultlab_operator.core.keys import Key
 from faultlab_operator.kube.resources import is_ours
 from faultlab_operator.systems import SYSTEMS
 
-TAKES_IN: Final = next(kind for kind, system in SYSTEMS.items() if system.selects is not None)
+EXTERNAL_SYSTEM_KIND: Final = next(kind for kind, system in SYSTEMS.items() if system.selects is not None)
 """The kind of resource that makes members of such pods."""
 
 

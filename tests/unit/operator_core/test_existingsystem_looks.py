@@ -12,13 +12,13 @@ from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView, who_leads
 from faultlab_embedded.world.credentials import make_certificates
 from faultlab_operator.systems.existing import etcd, redis
-from faultlab_operator.systems.existing.poller import Looks
+from faultlab_operator.systems.existing.poller import StatusPoller
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.protocol_detection import recognise
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 from faultlab_operator.systems.existing.resp import ask
-from faultlab_operator.systems.existing.selection import Guest
-from faultlab_operator.systems.existing.server_status import Login, Seen
+from faultlab_operator.systems.existing.selection import ExternalPod
+from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 
 from .stores import Stores, free_port, stores_in
 
@@ -55,12 +55,12 @@ async def stores(tmp_path: Path) -> AsyncIterator[Stores]:
 
 
 def test_an_etcd_member_without_a_majority_follows_nobody() -> None:
-    assert etcd.read("etcd-0", CUT_OFF) == Seen("3.6.8", "follower", False, "", False, 40, 3)
+    assert etcd.read("etcd-0", CUT_OFF) == ServerStatus("3.6.8", "follower", False, "", False, 40, 3)
 
 
 def test_an_etcd_learner_says_so_and_whom_it_follows() -> None:
     learner = CUT_OFF | {"leader": "7", "isLearner": True, "errors": []}
-    assert etcd.read("etcd-0", learner) == Seen("3.6.8", "learner", False, "7", True, 40, 3)
+    assert etcd.read("etcd-0", learner) == ServerStatus("3.6.8", "learner", False, "7", True, 40, 3)
 
 
 @pytest.mark.parametrize(
@@ -70,7 +70,9 @@ def test_a_redis_replica_is_ready_once_it_has_its_data_and_its_link(
     link: str, ping: str, ready: bool
 ) -> None:
     seen = redis.read("redis-1", ping, REPLICA.format(link=link))
-    assert seen == Seen("7.0.15", "slave", False, "8a6f387c3d4f498accc7a9cc8e22d44013987fbb", ready, 1400)
+    assert seen == ServerStatus(
+        "7.0.15", "slave", False, "8a6f387c3d4f498accc7a9cc8e22d44013987fbb", ready, 1400
+    )
 
 
 def test_a_sentinel_is_no_store() -> None:
@@ -91,21 +93,21 @@ async def test_an_etcd_without_its_gateway_is_refused_with_the_flag_to_set(
 ) -> None:
     async with test_utils.TestServer(web.Application()) as server:
         with pytest.raises(Unsuitable, match="--enable-grpc-gateway=true"):
-            await etcd.Etcd(http, server.port, None).look("etcd-0", server.host)
+            await etcd.Etcd(http, server.port, None).fetch_status("etcd-0", server.host)
 
 
-def looks(http: aiohttp.ClientSession, speaks: str, port: int, login: Login | None = None) -> Looks:
+def looks(http: aiohttp.ClientSession, speaks: str, port: int, login: Login | None = None) -> StatusPoller:
     whole = {"speaks": speaks, "port": port, "selector": {"matchLabels": {"app": "x"}}}
-    return Looks(http, ExistingSystemSpec.model_validate(whole), login)
+    return StatusPoller(http, ExistingSystemSpec.model_validate(whole), login)
 
 
 async def agreed(
-    asked: Looks, addresses: dict[str, str], leader: str | None = None
+    asked: StatusPoller, addresses: dict[str, str], leader: str | None = None
 ) -> dict[str, MemberStatus]:
     """The members' statuses once all are ready and one of them leads, the one that is named."""
     async with asyncio.timeout(20):
         while True:
-            found = {name: await asked.look(name, at) for name, at in addresses.items()}
+            found = {name: await asked.fetch_status(name, at) for name, at in addresses.items()}
             leads = who_leads({name: MemberView(name, True, status) for name, status in found.items()})
             if all(status.ready for status in found.values()) and leads and leads == (leader or leads):
                 return found
@@ -130,7 +132,7 @@ async def test_a_primary_leads_those_that_replicate_it_until_another_is_promoted
     old = (await agreed(asked, addresses, "redis-2"))["redis-0"]
     assert (old.role, old.leads) == ("master", True)
     by_hand = ExistingSystemSpec.model_validate(asked.spec.wire() | {"leader": "redis-1"})
-    told = await Looks(http, by_hand, None).look("redis-1", addresses["redis-1"])
+    told = await StatusPoller(http, by_hand, None).fetch_status("redis-1", addresses["redis-1"])
     assert (told.role, told.leads) == ("slave", True), "whatever the members say"
 
 
@@ -153,7 +155,7 @@ async def test_an_etcd_that_wants_a_user_is_asked_as_that_user(
 ) -> None:
     port = free_port(HERE)
     await stores.etcd([HERE], port)
-    guest = Guest("etcd-0", HERE, ready=True)
+    guest = ExternalPod("etcd-0", HERE, ready=True)
     await looks(http, "etcd", port).knock(guest)
     for what, body in (
         ("user/add", {"name": "root", "password": "right"}),
@@ -169,7 +171,7 @@ async def test_an_etcd_that_wants_a_user_is_asked_as_that_user(
         await looks(http, "etcd", port, Login("root", "wrong")).knock(guest)
     asked = looks(http, "etcd", port, Login("root", "right"))
     await asked.knock(guest)
-    assert (await asked.look("etcd-0", HERE)).leads
+    assert (await asked.fetch_status("etcd-0", HERE)).leads
 
 
 async def test_a_redis_that_wants_a_password_says_which_is_missing_or_wrong(
@@ -177,7 +179,7 @@ async def test_a_redis_that_wants_a_password_says_which_is_missing_or_wrong(
 ) -> None:
     port = free_port(HERE)
     await stores.redis(HERE, port, "--requirepass", "right")
-    guest = Guest("redis-0", HERE, ready=True)
+    guest = ExternalPod("redis-0", HERE, ready=True)
     with pytest.raises(Unsuitable, match="asks for a password: write spec"):
         await looks(http, "redis", port).knock(guest)
     with pytest.raises(Unsuitable, match="rejects the username and password"):
@@ -190,7 +192,7 @@ async def test_what_speaks_something_else_is_named_with_what_to_write(
 ) -> None:
     port = free_port(HERE)
     await stores.redis(HERE, port)
-    guest = Guest("x-0", HERE, ready=True, ports=("6379 (redis)",))
+    guest = ExternalPod("x-0", HERE, ready=True, ports=("6379 (redis)",))
     with pytest.raises(Unsuitable, match="belongs to a Redis server: write speaks: redis"):
         await looks(http, "etcd", port).knock(guest)
     await stores.stop(HERE)

@@ -6,7 +6,7 @@ import pytest
 
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.existing.resource import ExistingSystem, PodSelector
-from faultlab_operator.systems.existing.selection import find_guests, in_words, selects
+from faultlab_operator.systems.existing.selection import find_external_pods, in_words, selects
 
 LABELS = {"app": "etcd", "tier": "data"}
 MANIFEST = {
@@ -58,7 +58,7 @@ def test_a_member_that_its_statefulset_is_about_to_make_is_still_a_member() -> N
             ],
         },
     }
-    found = find_guests(system, [pod], [maker])
+    found = find_external_pods(system, [pod], [maker])
     assert [(guest.name, guest.address) for guest in found] == [
         ("etcd-9", None), ("etcd-10", "10.0.0.1"), ("etcd-11", None),
     ]  # fmt: skip

@@ -18,10 +18,10 @@ from faultlab_operator.kube.conditions import condition_is
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.locks.children import client_children, server_children
-from faultlab_operator.systems.locks.events import LockNews
+from faultlab_operator.systems.locks.events import LockEventPublisher
 from faultlab_operator.systems.locks.resource import LockComparison
 from faultlab_operator.systems.locks.status import LocksStatus, comparison_status
-from faultlab_operator.systems.locks.throughput import at_work_together, pace_of
+from faultlab_operator.systems.locks.throughput import common_window, pace_of
 
 SYSTEM = SYSTEMS["LockComparison"]
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -122,11 +122,11 @@ def test_a_wait_lasts_from_the_first_attempt_on_and_who_never_got_the_lock_count
         asked(2, 1900, 1910),
         asked(3, 1900, 3000),
     ]
-    during = at_work_together([*redis, asked(9, 1000, 3000, "etcd")], ["redis", "etcd"])
+    during = common_window([*redis, asked(9, 1000, 3000, "etcd")], ["redis", "etcd"])
     assert during == (1_000_000_000, 3_000_000_000)
     assert pace_of(redis, 4, during) == (2.0, 10.0, 700.0, 0.5, 0.0)
     assert pace_of(redis[:1], 4, during) is None
-    assert at_work_together(redis, ["redis", "etcd"]) == (0, 0)
+    assert common_window(redis, ["redis", "etcd"]) == (0, 0)
 
 
 def told(type_: str, detail: str) -> RunEvent:
@@ -195,7 +195,7 @@ async def test_each_overlap_and_each_late_write_becomes_one_event() -> None:
         async def announce(self, _key: Key, news: Any, uid: str) -> None:
             told.append((uid, *news))
 
-    news, key = LockNews(Services()), Key("LockComparison", "lab", "locks")
+    news, key = LockEventPublisher(Services()), Key("LockComparison", "lab", "locks")
     await news.post(key, "1")
     await news.post(key, "1")
     remembered.append(seen(4, "StaleWrite", 3))

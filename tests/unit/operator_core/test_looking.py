@@ -29,7 +29,7 @@ class FakeStore:
     starts: dict[str, int] = field(default_factory=dict)
     asked: int = 0
 
-    async def look(self, name: str, address: str) -> MemberStatus:
+    async def fetch_status(self, name: str, address: str) -> MemberStatus:
         assert address == f"10.0.0.{name[-1]}"
         self.asked += 1
         if name in self.silent:
@@ -61,7 +61,9 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_told_in_the_server
         return sorted(event.message for event in seen)
 
     with hub.hurried(STORE):
-        hub.follow(STORE, NAMES, {name: f"10.0.0.{name[-1]}" for name in NAMES}, look=store.look)
+        hub.follow(
+            STORE, NAMES, {name: f"10.0.0.{name[-1]}" for name in NAMES}, fetch_status=store.fetch_status
+        )
         await until(lambda: hub.settled(STORE) and len(seen) == 6)
         assert said() == [
             "store-0 is the primary",
@@ -88,7 +90,7 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_told_in_the_server
 
 async def test_a_looked_at_member_is_asked_seldom_while_nobody_hurries(hub: MembersHub, until: Any) -> None:
     store = FakeStore(primary="elsewhere")
-    hub.follow(STORE, NAMES[:1], {NAMES[0]: "10.0.0.0"}, look=store.look)
+    hub.follow(STORE, NAMES[:1], {NAMES[0]: "10.0.0.0"}, fetch_status=store.fetch_status)
     await until(lambda: hub.statuses(STORE)[NAMES[0]].reachable)
     await asyncio.sleep(0.3)
     assert store.asked == 1
@@ -99,13 +101,13 @@ async def test_a_looked_at_member_is_asked_seldom_while_nobody_hurries(hub: Memb
 async def test_a_look_that_fails_in_an_unforeseen_way_is_tried_again(hub: MembersHub, until: Any) -> None:
     store, failures = FakeStore(), iter([KeyError("role"), KeyError("role")])
 
-    async def look(name: str, address: str) -> MemberStatus:
+    async def fetch_status(name: str, address: str) -> MemberStatus:
         for failure in failures:
             raise failure
-        return await store.look(name, address)
+        return await store.fetch_status(name, address)
 
     with hub.hurried(STORE):
-        hub.follow(STORE, NAMES[:1], {NAMES[0]: "10.0.0.0"}, look=look)
+        hub.follow(STORE, NAMES[:1], {NAMES[0]: "10.0.0.0"}, fetch_status=fetch_status)
         await until(lambda: hub.statuses(STORE)[NAMES[0]].reachable)
 
 

@@ -20,7 +20,7 @@ from faultlab_operator.systems.raft.membership.configuration import (
 )
 from faultlab_operator.systems.raft.membership.plan import number_of, rendered, request
 from faultlab_operator.systems.raft.membership.refusals import next_refusal, replaced_pods
-from faultlab_operator.systems.raft.membership.words import Outcome, membership_news, membership_said
+from faultlab_operator.systems.raft.membership.words import Outcome, membership_condition, membership_events
 
 from .conftest import configured
 
@@ -189,7 +189,7 @@ def test_the_second_waits_until_the_first_has_its_vote_again() -> None:
     refusal = next_refusal(configuration, [pod("demo-2", EXIT_DATA)], seen)
     assert refusal is not None
     assert "demo-1 first" in refusal.blocked
-    said = membership_said(cluster(5), outcome(configuration, refusal=refusal))
+    said = membership_condition(cluster(5), outcome(configuration, refusal=refusal))
     assert said[1] == "Replacing"
     assert "demo-1 (as demo-1#3) has joined as a learner" in said[2]
     before = configured(0, FIVE)
@@ -231,16 +231,19 @@ def outcome(configuration: ConfigurationStatus, **more: Any) -> Outcome:
 def test_the_condition_says_how_far_it_is() -> None:
     learning = configured(4, THREE, learners=["demo-3#4", "demo-4#4"])
     peers = {"demo-3": PeerProgress(120, 0, "replicate", learner=True)}
-    status, reason, message = membership_said(cluster(5), outcome(learning, peers=peers))
+    status, reason, message = membership_condition(cluster(5), outcome(learning, peers=peers))
     assert (status, reason) == (False, "ScalingUp")
     assert "demo-3 (as demo-3#4) has joined as a learner, 120 of 4,000 entries" in message
     assert "demo-4 (as demo-4#4) has joined as a learner" in message
     leaving = configured(6, THREE, outgoing=FIVE)
-    assert membership_said(cluster(3), outcome(leaving))[1:] == ("ScalingDown", "demo-3, demo-4 are to go")
-    gone = membership_said(cluster(3), outcome(configured(7, THREE), pods=5))
+    assert membership_condition(cluster(3), outcome(leaving))[1:] == (
+        "ScalingDown",
+        "demo-3, demo-4 are to go",
+    )
+    gone = membership_condition(cluster(3), outcome(configured(7, THREE), pods=5))
     assert gone[:2] == (False, "ScalingDown")
     assert "2 pods are not needed any more" in gone[2]
-    assert membership_said(cluster(3), outcome(configured(7, THREE)))[0] is True
+    assert membership_condition(cluster(3), outcome(configured(7, THREE)))[0] is True
 
 
 def told(configuration: ConfigurationStatus, reason: str) -> RaftClusterStatus:
@@ -257,9 +260,9 @@ def test_events_tell_each_step_once() -> None:
         told(configured(7, [*THREE, "demo-3#4", "demo-4#4"]), "AllMembersVote"),
         told(configured(7, [*THREE, "demo-3#4", "demo-4#4"]), "AllMembersVote"),
     ]
-    news = [each.reason for before, after in pairwise(steps) for each in membership_news(before, after)]
+    news = [each.reason for before, after in pairwise(steps) for each in membership_events(before, after)]
     assert news == ["ScalingUp", "MembershipChanged"]
-    assert membership_news(RaftClusterStatus(), steps[0]) == [], "a first leader is no news"
+    assert membership_events(RaftClusterStatus(), steps[0]) == [], "a first leader is no news"
 
 
 @pytest.mark.parametrize(

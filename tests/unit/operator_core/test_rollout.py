@@ -13,12 +13,12 @@ from faultlab_operator.api import RaftCluster, RaftClusterStatus
 from faultlab_operator.core import rfc3339
 from faultlab_operator.systems.raft.children import founding
 from faultlab_operator.systems.raft.membership import Outcome
-from faultlab_operator.systems.raft.rollout import CLOSE, Member, look, next_to_restart
+from faultlab_operator.systems.raft.rollout import CLOSE, Member, next_to_restart, observe_members
 from faultlab_operator.systems.raft.status import (
     STUCK_AFTER_S,
     cluster_status,
     is_rolled_out,
-    rollout_news,
+    rollout_event,
 )
 from faultlab_operator.systems.raft.summary import summarise
 
@@ -93,7 +93,7 @@ def pods(*changed: dict[str, Any], template: str = OLD) -> list[dict[str, Any]]:
 
 
 def turn(found: list[dict[str, Any]], seen: dict[str, MemberView]) -> str | None:
-    member = next_to_restart(look(NAMES, found, NEW, seen), summarise(seen).leader)
+    member = next_to_restart(observe_members(NAMES, found, NEW, seen), summarise(seen).leader)
     return None if member is None else member.name
 
 
@@ -228,9 +228,9 @@ class Story:
     ) -> RaftClusterStatus:
         before = self.cluster.status
         outcome = Outcome(configured(0, NAMES), seen[LEADER].status, founding(self.cluster, 3))
-        members = look(NAMES, found, wanted, seen)
+        members = observe_members(NAMES, found, wanted, seen)
         after = cluster_status(self.cluster, summarise(seen), members, outcome, now=NOW)
-        news = rollout_news(before, after)
+        news = rollout_event(before, after)
         if news is not None:
             self.events.append(news.reason)
         self.cluster.status = after

@@ -17,7 +17,7 @@ from faultlab_operator.errors import StorageError
 from faultlab_operator.runs.record import replace_file
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario import retention
-from faultlab_operator.scenario.retention import Bounds, RunKeeper, beyond
+from faultlab_operator.scenario.retention import Bounds, RunRetention, beyond
 
 from .pages_lab import NOW, Lab, make_lab, until
 
@@ -29,8 +29,8 @@ def kept(lab: Lab) -> list[str]:
 
 
 @asynccontextmanager
-async def keeper(lab: Lab) -> AsyncIterator[RunKeeper]:
-    made = RunKeeper(lab.services, lab.store)
+async def keeper(lab: Lab) -> AsyncIterator[RunRetention]:
+    made = RunRetention(lab.services, lab.store)
     task = asyncio.create_task(made.run())
     yield made
     task.cancel()
@@ -70,7 +70,7 @@ async def test_a_run_under_way_is_never_removed_and_takes_no_place(tmp_path: Pat
     lab.scenario("run", "way", "Fault")
     for minutes, uid in enumerate(("old", "new")):
         lab.keep("other", uid, minutes=minutes)
-    await RunKeeper(lab.services, lab.store).tidy()
+    await RunRetention(lab.services, lab.store).tidy()
     assert kept(lab) == ["way", "new"]
 
 
@@ -117,7 +117,7 @@ async def test_the_end_of_a_run_makes_room_at_once(tmp_path: Path) -> None:
 
 async def test_a_run_whose_scenario_was_deleted_before_its_end_is_kept_as_abandoned(lab: Lab) -> None:
     lab.keep("run", "one", ended_at=None, verdict=None, phase="Pending")
-    await RunKeeper(lab.services, lab.store).tidy()
+    await RunRetention(lab.services, lab.store).tidy()
     summary = lab.store.runs()[0].summary
     assert (summary.phase, summary.verdict) == ("Abandoned", None)
     assert summary.ended_at is not None
@@ -132,7 +132,7 @@ async def test_a_run_that_ended_while_no_operator_looked_has_its_verdict(lab: La
     )  # fmt: skip
     replace_file(path / "verdict.json", msgspec.json.encode(document))
     restarted = make_lab(lab.services.settings.data_dir, **ROOMY)
-    await RunKeeper(restarted.services, restarted.store).tidy()
+    await RunRetention(restarted.services, restarted.store).tidy()
     summary = restarted.store.runs()[0].summary
     assert (summary.phase, summary.verdict) == ("Done", "Pass")
     assert summary.ended_at == document.ended_at
@@ -148,7 +148,7 @@ async def test_a_folder_without_a_readable_summary_is_still_bounded(tmp_path: Pa
     os.utime(path, (1_000_000, 1_000_000))
     for minutes, uid in enumerate(("b", "c")):
         lab.keep("run", uid, minutes=minutes)
-    keeper_ = RunKeeper(lab.services, lab.store)
+    keeper_ = RunRetention(lab.services, lab.store)
     await keeper_.tidy()  # it counts as ended only now, so it is the newest
     assert "broken" in kept(lab)
     assert (path / "history.ndjson").exists()

@@ -19,7 +19,7 @@ from faultlab_operator.judge.load_calibration import LATE_MS, calibration_notes
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.validity import steady_window
 from faultlab_operator.judge.verdict import judge
-from faultlab_operator.scenario.load_calibration import rate_to_go_down_to
+from faultlab_operator.scenario.load_calibration import reduced_rate
 
 from .sample import CUT_AT, HEALED_AT, LOAD_ENDS, MS, SPEC, S, Sample, sample
 
@@ -215,25 +215,25 @@ def test_a_warm_up_goes_down_to_what_the_machine_manages(
     capacity: float, wanted: float, rates: list[float]
 ) -> None:
     offered = [wanted]
-    while (lower := rate_to_go_down_to(scenario(), machine_that_does(capacity, offered[-1]))) is not None:
+    while (lower := reduced_rate(scenario(), machine_that_does(capacity, offered[-1]))) is not None:
         offered.append(lower)
     assert offered == rates
 
 
 def test_a_rate_that_a_scenario_asks_for_is_tried_and_held_as_long_as_it_is_reached() -> None:
-    assert rate_to_go_down_to(scenario(minimum=290), machine_that_does(300, 350)) == 290
-    assert rate_to_go_down_to(scenario(minimum=340), machine_that_does(300, 350)) == 340
-    assert rate_to_go_down_to(scenario(minimum=340), machine_that_does(300, 340)) == 240
-    assert rate_to_go_down_to(scenario(minimum=340), machine_that_does(330, 340)) is None
+    assert reduced_rate(scenario(minimum=290), machine_that_does(300, 350)) == 290
+    assert reduced_rate(scenario(minimum=340), machine_that_does(300, 350)) == 340
+    assert reduced_rate(scenario(minimum=340), machine_that_does(300, 340)) == 240
+    assert reduced_rate(scenario(minimum=340), machine_that_does(330, 340)) is None
 
 
 def test_a_machine_that_works_off_a_queue_of_its_start_is_let_finish() -> None:
     status = machine_that_does(450, 600)
     catching_up = msgspec.structs.replace(status, offered_per_second=400)
     caught_up = msgspec.structs.replace(status, window=machine_that_does(5000, 600).window)
-    assert rate_to_go_down_to(scenario(), status) is not None
-    assert rate_to_go_down_to(scenario(), catching_up) is None
-    assert rate_to_go_down_to(scenario(), caught_up) is None
+    assert reduced_rate(scenario(), status) is not None
+    assert reduced_rate(scenario(), catching_up) is None
+    assert reduced_rate(scenario(), caught_up) is None
 
 
 def test_a_system_at_its_own_capacity_is_no_slow_machine() -> None:
@@ -243,8 +243,8 @@ def test_a_system_at_its_own_capacity_is_no_slow_machine() -> None:
         pace=LoadPace(3.0, 330, 260.0),
         window=LoadWindow(330, 165, 200, 130, 0, 260.0, 300.0),
     )
-    assert rate_to_go_down_to(scenario(), status) is not None
-    assert rate_to_go_down_to(scenario(), msgspec.structs.replace(status, busy=130)) is None
+    assert reduced_rate(scenario(), status) is not None
+    assert reduced_rate(scenario(), msgspec.structs.replace(status, busy=130)) is None
     late = [Operation(at, 0, "write", "a", None, None, "ok", at * S, at * S + 300 * MS) for at in range(9)]
     busy = Operation(9, 0, "write", "a", None, None, "fail", 8 * S, 8 * S, error="BUSY demo-1 serves 100")
     assert len(calibration_notes({}, late, Window(0, 9 * S), [])) == 1
@@ -254,5 +254,5 @@ def test_a_system_at_its_own_capacity_is_no_slow_machine() -> None:
 def test_nothing_is_said_of_a_machine_before_it_was_measured_or_of_a_closed_loop() -> None:
     status = machine_that_does(100, 600)
     for changes in ({"pace": LoadPace(1.0, 100, 1000.0)}, {"pace": None}, {"offered_per_second": None}):
-        assert rate_to_go_down_to(scenario(), msgspec.structs.replace(status, **changes)) is None
+        assert reduced_rate(scenario(), msgspec.structs.replace(status, **changes)) is None
     assert Arrival("closedLoop").rate is None

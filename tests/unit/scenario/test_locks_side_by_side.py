@@ -15,7 +15,7 @@ from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.replay.playback import replay
 from faultlab_operator.replay.proofs import proofs_of
 from faultlab_operator.runs.record import RunRecord
-from faultlab_operator.scenario.dry_run import without_aim
+from faultlab_operator.scenario.dry_run import faults_without_targets
 from faultlab_operator.scenario.manifests import fault_manifest
 
 from .sample import MS, Sample, at
@@ -254,7 +254,7 @@ def test_a_fault_without_a_selector_is_for_the_only_system_there_is() -> None:
         }
         scenario = Scenario.parse({"metadata": {"name": "run", "namespace": "lab", "uid": "1"}, "spec": spec})
         assert fault_manifest(scenario, 0, "run-fault-1", 1)["spec"].get("selector") == aimed
-        assert len(without_aim(scenario)) == (aimed is None)
+        assert len(faults_without_targets(scenario)) == (aimed is None)
 
 
 def test_a_backend_that_is_not_there_is_refused_with_those_that_are() -> None:

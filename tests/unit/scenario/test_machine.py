@@ -24,6 +24,7 @@ from faultlab_operator.scenario.world import (
     Cleanup,
     CollectHistory,
     CreateFault,
+    DryRun,
     FaultSeen,
     FinishLoad,
     HealFault,
@@ -32,7 +33,6 @@ from faultlab_operator.scenario.world import (
     Observation,
     OfferAtMost,
     SystemSeen,
-    TryOut,
 )
 
 DEMO = Key("RaftCluster", "lab", "demo")
@@ -107,7 +107,7 @@ class SimulatedWorld:
 
     def _do(self, action: Action) -> None:
         match action:
-            case TryOut():
+            case DryRun():
                 self._see(refusals=())
             case ApplySystem(key):
                 self._see(systems={key: SystemSeen(exists=True, ready=True)})

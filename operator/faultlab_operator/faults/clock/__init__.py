@@ -4,7 +4,7 @@ from typing import Final
 
 from faultlab_operator.faults.clock.clocks import OBSTACLES, choose, injections, prove, targets_of
 from faultlab_operator.faults.clock.resource import ClockFault
-from faultlab_operator.faults.contract import FaultKind, Gesture, Verb
+from faultlab_operator.faults.contract import FaultKind, UiAction, Verb
 
 FAULT: Final = FaultKind(
     resource=ClockFault,
@@ -17,7 +17,7 @@ FAULT: Final = FaultKind(
     obstacles=OBSTACLES,
     makes=lambda _: "clock shifted",
     gestures=(
-        Gesture(
+        UiAction(
             "shiftClock",
             "Clock one hour ahead",
             "member",

@@ -9,7 +9,7 @@ from faultlab_operator.faults.clock.resource import ClockFault
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.pods import PodAt
-from faultlab_operator.faults.roles import Members, hold_to_most, members_of
+from faultlab_operator.faults.roles import Members, check_member_limit, members_of
 
 if TYPE_CHECKING:
     from faultlab_operator.faults.agents import Agents
@@ -23,7 +23,7 @@ def choose(fault: ClockFault, scope: Scope, others: tuple[ClockFault, ...]) -> N
     if not status.targets or spec.target.follow:
         members = Members(scope.members, scope.leader, scope.places)
         status.targets = members_of(spec.target, members, random.Random(status.seed or 0))
-    hold_to_most(spec, len(status.targets))
+    check_member_limit(spec, len(status.targets))
     for other in others:
         both = sorted(set(status.targets) & set(other.status.targets))
         if both:
@@ -69,11 +69,12 @@ async def prove(agents: "Agents", fault: ClockFault, scope: Scope, stands: bool)
         return Proof(not left, left or f"the clocks of {fault.status.shown} are correct again")
     wrong += [f"no agent reported the clocks of {name}" for name in targets_of(fault) - states.keys()]
     return Proof(
-        not wrong, "; ".join(wrong) or f"{fault.status.shown}: {_said(fault)}, as measured on their clocks"
+        not wrong,
+        "; ".join(wrong) or f"{fault.status.shown}: {_describe(fault)}, as measured on their clocks",
     )
 
 
-def _said(fault: ClockFault) -> str:
+def _describe(fault: ClockFault) -> str:
     spec = fault.spec
     drift = f"{abs(spec.runs_ppm)} ppm too {'fast' if spec.runs_ppm > 0 else 'slow'}"
     how = f"{spec.jump} off" if spec.jump else "frozen" if spec.freeze else drift

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab_operator.faults.contract import FaultKind, Gesture, Verb
+from faultlab_operator.faults.contract import FaultKind, UiAction, Verb
 from faultlab_operator.faults.partition.cuts import OBSTACLES, choose, ends_of, injections
 from faultlab_operator.faults.partition.proof import prove
 from faultlab_operator.faults.partition.resource import NetworkPartition
@@ -17,13 +17,13 @@ FAULT: Final = FaultKind(
     prove=prove,
     obstacles=OBSTACLES,
     gestures=(
-        Gesture(
+        UiAction(
             "cut",
             "Cut off",
             "member",
             lambda member: {"topology": {"type": "isolate", "with": {"members": [member]}}},
         ),
-        Gesture(
+        UiAction(
             "cutEdge",
             "Cut this way",
             "edge",

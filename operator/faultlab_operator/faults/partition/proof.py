@@ -51,12 +51,12 @@ class Round:
 
     def describe(self) -> str:
         """Describes the discrepancies for a condition's message."""
-        said = []
+        problems = []
         if self.leaking:
-            said.append(f"not cut: {_shown(self.leaking)}")
+            problems.append(f"not cut: {_shown(self.leaking)}")
         if self.silent:
-            said.append(f"should be open and is not: {_shown(self.silent)}")
-        return "; ".join(said)
+            problems.append(f"should be open and is not: {_shown(self.silent)}")
+        return "; ".join(problems)
 
 
 async def prove(agents: "Agents", partition: NetworkPartition, scope: Scope, stands: bool) -> Proof:
@@ -133,8 +133,8 @@ def _check(sockets: Mapping[str, ProbeSocket], pods: Mapping[str, PodAt], wanted
     """Raises AgentError where a target has no socket of the right kind."""
     for name in sorted({way.edge.target for way in wanted}):
         if name not in sockets or sockets[name].error:
-            said = sockets[name].error if name in sockets else "the agent did not mention it"
-            raise AgentError(f"no probe socket in pod {name} on node {pods[name].node}: {said}")
+            cause = sockets[name].error if name in sockets else "the agent did not mention it"
+            raise AgentError(f"no probe socket in pod {name} on node {pods[name].node}: {cause}")
     for edge, address in wanted:
         if family(address) == "IPv6" and not sockets[edge.target].ipv6:
             raise AgentError(

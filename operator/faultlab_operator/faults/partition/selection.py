@@ -13,7 +13,7 @@ from faultlab_chaos.contract.errors import GrudgeError
 from faultlab_chaos.contract.grudges import Edge, Grudge
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.partition.resource import NetworkPartitionSpec, Topology
-from faultlab_operator.faults.roles import Members, hold_to_most, members_of
+from faultlab_operator.faults.roles import Members, check_member_limit, members_of
 
 MIN_MEMBERS = 2
 
@@ -45,7 +45,7 @@ def select(spec: NetworkPartitionSpec, members: Members, load_pods: Sequence[str
         cut_off, grudge = _topology(spec.topology, members, random.Random(seed))
     except GrudgeError as error:
         raise Refusal("BadTopology", str(error)) from error
-    hold_to_most(spec, len(cut_off) or len(grudges.affected(grudge)))
+    check_member_limit(spec, len(cut_off) or len(grudges.affected(grudge)))
     _cuts_something(spec, grudge)
     kept_from = _kept_from_clients(spec, members, cut_off)
     if kept_from and load_pods:

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab_operator.faults.contract import FaultKind, Gesture, Verb
+from faultlab_operator.faults.contract import FaultKind, UiAction, Verb
 from faultlab_operator.faults.process.processes import (
     OBSTACLES,
     choose,
@@ -28,13 +28,13 @@ FAULT: Final = FaultKind(
     # A kubelet's SIGTERM to a paused process is delivered only when the pause ends.
     aftermath_s=10.0,
     gestures=(
-        Gesture(
+        UiAction(
             "pause",
             "Pause",
             "member",
             lambda member: {"target": {"members": [member]}, "action": "pause"},
         ),
-        Gesture(
+        UiAction(
             "kill",
             "Kill",
             "member",

@@ -76,13 +76,13 @@ def injections(fault: ProcessFault, pods: Mapping[str, PodAt]) -> dict[str, AnyI
     for name in fault.status.targets:
         if name in pods:
             by_node.setdefault(pods[name].node, []).append(pods[name])
-    told: dict[str, AnyInjection] = {}
+    node_injections: dict[str, AnyInjection] = {}
     kills = fault.spec.action == "kill"
     holds_next = fault.spec.every is None and fault.spec.restart_after is None
     for node, some in by_node.items():
         refs = [at.ref for at in some]
         again = [ref for ref in refs if victims.get(ref.name) != ref.container_id]
-        told[node] = ProcessInjection(
+        node_injections[node] = ProcessInjection(
             fault.id,
             LEASE_MS,
             held=tuple(refs if not kills else again if holds_next else ()),
@@ -95,7 +95,7 @@ def injections(fault: ProcessFault, pods: Mapping[str, PodAt]) -> dict[str, AnyI
             signal=getattr(signal, f"SIG{fault.spec.signal}"),
             unseen=kills and _stays_away(fault, datetime.now(UTC)),
         )
-    return told
+    return node_injections
 
 
 def _stays_away(fault: ProcessFault, now: datetime) -> bool:

@@ -26,7 +26,7 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.core.keys import key_of
 from faultlab_operator.errors import Conflict, KubeError, LeadershipLost, NotFound, Refused
 from faultlab_operator.faults import FAULTS
-from faultlab_operator.faults.contract import Gesture
+from faultlab_operator.faults.contract import UiAction
 from faultlab_operator.faults.state import HEAL_NOW, is_finished
 from faultlab_operator.http.observatory import all_members
 from faultlab_operator.http.observatory.keys import Request, Where, answer_of, typed
@@ -272,7 +272,7 @@ def _first_sentence(file: Path) -> str:
     return first + dot.strip()
 
 
-def _gestures() -> list[tuple[str, Gesture]]:
+def _gestures() -> list[tuple[str, UiAction]]:
     return [(kind, gesture) for kind, fault in FAULTS.items() for gesture in fault.gestures]
 
 

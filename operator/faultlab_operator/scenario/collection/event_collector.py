@@ -13,11 +13,11 @@ from faultlab_operator.scenario.ownership import whose
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 
-_SAID_OF_ANY: Final = frozenset({"conditions", "observedGeneration"})
+_COMMON_STATUS_FIELDS: Final = frozenset({"conditions", "observedGeneration"})
 _BEFORE_FAULTS: Final = (None, "Pending", "Deploy", "Healthy", "WarmUp")
 
 
-class Listening:
+class EventCollector:
     """One run's. Close it when the run is over."""
 
     def __init__(self, services: Services, recorder: Recorder) -> None:
@@ -31,7 +31,7 @@ class Listening:
         self._lost_before: dict[Key, int] = {}
         self._introduced: set[tuple[Key, str]] = set()
 
-    def look(self, scenario: Scenario) -> None:
+    def refresh(self, scenario: Scenario) -> None:
         """Records the members' events of every system that is this run's own by now, or its guest.
 
         Before that an earlier one of its name may still be followed, whose elections would be held against
@@ -46,7 +46,7 @@ class Listening:
                 continue
             self.found[key] = obj
             status = obj.get("status") or {}
-            begun = any(said for name, said in status.items() if name not in _SAID_OF_ANY)
+            begun = any(value for name, value in status.items() if name not in _COMMON_STATUS_FIELDS)
             if key not in self._unsubscribe and (begun or key not in own):
                 self._subscribe(key, scenario, guest=key not in own)
         if scenario.status.phase in _BEFORE_FAULTS:
@@ -67,14 +67,14 @@ class Listening:
         began = scenario.status.started_at or rfc3339(self._services.clock.now())
         since_ns = wall_ns(began) if guest else 0
 
-        def hear(event: MemberEvent) -> None:
+        def on_event(event: MemberEvent) -> None:
             if not guest or wall_ns(event.wall_time) >= since_ns:
                 self.heard.setdefault(system, set()).add(event.member)
                 self._recorder.add_member_event(event)
 
         hub = self._services.members
         self._lost_before[system] = hub.lost_events(system) if guest else 0
-        self._unsubscribe[system] = hub.subscribe(system, hear)
+        self._unsubscribe[system] = hub.subscribe(system, on_event)
 
     def _introduce(self, guest: Key) -> None:
         """Tells what each member is when the run begins, once that is known."""

@@ -30,7 +30,7 @@ class Writers:
         self._hurry: dict[str, contextlib.ExitStack] = {}
         self._ended: set[str] = set()
 
-    def look(self, pods: tuple[str, ...]) -> LoadSeen:
+    def refresh(self, pods: tuple[str, ...]) -> LoadSeen:
         """Follows the pods that run, and says what they are together."""
         hub = self._services.loads
         for pod in pods:

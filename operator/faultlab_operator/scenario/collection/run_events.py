@@ -21,7 +21,7 @@ SLOW_TO_START: Final = timedelta(seconds=8)
 """After this long, the run reports why it is still waiting for a system."""
 
 
-def tell(
+def record_step(
     recorder: Recorder, scenario: Scenario, before: Progress, after: Progress, seen: Observation, now: str
 ) -> None:
     """Records what is new; `now` is the time of what has none of its own."""
@@ -34,32 +34,34 @@ def tell(
     known_changes = {change.message for change in changes}
     for reason in [each for each in after.reasons[len(before.reasons) :] if each not in known_changes]:
         recorder.add("scenario", "NotCounting", reason, now, subject=scenario.metadata.name)
-    _tell_changes(recorder, scenario, seen, now)
+    _record_changes(recorder, scenario, seen, now)
     for system, each in seen.systems.items():
         if each.complaint:
             recorder.add_once("scenario", "Waiting", each.complaint, now, subject=str(system))
         elif each.message and not each.ready and _waits_long(after, now):
-            said = f"still waiting for {system.name}: {each.message}"
-            recorder.add_once("scenario", "NotReadyYet", said, now, subject=str(system))
+            message = f"still waiting for {system.name}: {each.message}"
+            recorder.add_once("scenario", "NotReadyYet", message, now, subject=str(system))
     for fault in seen.faults.values():
         record_fault(recorder, fault, now)
     if status is not None and status.phase != "starting":
         known = {"running": "LoadStarted", "finishing": "LoadFinishing", "finished": "LoadFinished"}
         if status.phase in known:
-            said = f"the load is {status.phase}: {status.ok} ok, {status.fail} failed, {status.info} unknown"
-            recorder.add_once("load", known[status.phase], said, now, subject=status.name)
+            message = (
+                f"the load is {status.phase}: {status.ok} ok, {status.fail} failed, {status.info} unknown"
+            )
+            recorder.add_once("load", known[status.phase], message, now, subject=status.name)
     if seen.load.failed:
         recorder.add_once("load", "LoadFailed", seen.load.failed, now, subject=scenario.metadata.name)
 
 
-def _tell_changes(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> None:
+def _record_changes(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> None:
     for system, changes in changes_of(scenario.spec).items():
         given = next((s.changed for key, s in seen.systems.items() if (key.kind, key.name) == system), 0)
         for number, change in enumerate(changes[:given], 1):
             what = json.dumps(change.spec.wire())
-            said = f"{system.name} is being changed: {what}"
+            message = f"{system.name} is being changed: {what}"
             recorder.add_once(
-                "scenario", "SystemChanged", said, now, subject=f"{system.name}, change {number}"
+                "scenario", "SystemChanged", message, now, subject=f"{system.name}, change {number}"
             )
 
 
@@ -73,7 +75,7 @@ def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
     does = f"drops {describe_links(record.cut_edges)}" if record.cut_edges else record.does
     # A fault that waits for a write has no final onset until it has hit all its targets.
     waiting = record.when and not (record.observed_at or record.healed_at)
-    for type_, moment, said in (
+    for type_, moment, message in (
         ("Selected", fault.selected_at, f"{record.name} is about to begin: it {does}"),
         ("Injected", None if waiting else record.onset, f"{record.name} {does}"),
         ("EffectObserved", record.observed_at, f"probes confirm that {record.name} has taken effect"),
@@ -81,26 +83,26 @@ def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
         ("HealVerified", record.heal_verified_at, f"probes confirm that {record.name} has healed"),
     ):
         if moment is not None:
-            recorder.add("fault", type_, said, moment, subject=record.name, detail=_edges(type_, record))
-    _tell_impact(recorder, record, now)
+            recorder.add("fault", type_, message, moment, subject=record.name, detail=_edges(type_, record))
+    _record_impact(recorder, record, now)
     if fault.interrupted:
         recorder.add_once("fault", "Interrupted", fault.interrupted, now, subject=record.name)
     if fault.refused:
         recorder.add_once("fault", "Refused", fault.refused, now, subject=record.name)
 
 
-def _tell_impact(recorder: Recorder, record: FaultRecord, now: str) -> None:
+def _record_impact(recorder: Recorder, record: FaultRecord, now: str) -> None:
     if record.injected_at is not None and not record.cut_edges:
         for member, onset in record.onsets.items():
-            said = f"{record.name} hits {member}"
+            message = f"{record.name} hits {member}"
             recorder.add(
-                "fault", "MemberHit", said, onset, weight="detail", subject=record.name, detail=member
+                "fault", "MemberHit", message, onset, weight="detail", subject=record.name, detail=member
             )
     for pod, count in record.restarts.items():
         for number in range(1, count + 1):
-            said = f"a container of {pod} was restarted during {record.name}"
+            message = f"a container of {pod} was restarted during {record.name}"
             recorder.add_once(
-                "fault", "Restarted", said, now, subject=f"{record.name}, {pod}, restart {number}"
+                "fault", "Restarted", message, now, subject=f"{record.name}, {pod}, restart {number}"
             )
 
 

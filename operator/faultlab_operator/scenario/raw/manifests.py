@@ -74,11 +74,13 @@ def objections(scenario: Scenario) -> list[str]:
     found = []
     for system in systems:
         if is_plain(system.kind):
-            said = [*_of_labels(system), *refused_fields(system.spec.wire(), SPECS[system.kind])]
-            said += _of_configs(system, configs)
+            problems = [*_of_labels(system), *refused_fields(system.spec.wire(), SPECS[system.kind])]
+            problems += _of_configs(system, configs)
             if maker := makers.get(system.metadata.name):
-                said.append(f"the scenario's {maker} of this name has children of this name: write another")
-            found += [f"{system.kind} {system.metadata.name}: {each}" for each in said]
+                problems.append(
+                    f"the scenario's {maker} of this name has children of this name: write another"
+                )
+            found += [f"{system.kind} {system.metadata.name}: {each}" for each in problems]
     return found
 
 
@@ -138,7 +140,7 @@ def not_rolled_out(obj: Mapping[str, Any]) -> str:
 
 def why_not_ready(pods: Sequence[Mapping[str, Any]]) -> str:
     """Returns the node's or scheduler's message about the first pod that fails to start, if any."""
-    return next((said for pod in pods if (said := _complaint(pod))), "")
+    return next((problem for pod in pods if (problem := _complaint(pod))), "")
 
 
 def _complaint(pod: Mapping[str, Any]) -> str:

@@ -8,7 +8,7 @@ import msgspec
 
 from faultlab.contract.addresses import host_port, url_host
 from faultlab_operator.systems.existing.problem import Unsuitable
-from faultlab_operator.systems.existing.server_status import Login, Seen
+from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 
 LONGEST_REPLY: Final = 64 * 1024
 CLIENT_PORT: Final = 2379
@@ -44,7 +44,7 @@ class Etcd:
         self._login = login
         self._token: str | None = None
 
-    async def look(self, name: str, address: str) -> Seen:
+    async def fetch_status(self, name: str, address: str) -> ServerStatus:
         """Asks the member how it is. Raises Unsuitable, OSError, aiohttp.ClientError."""
         return read(self._at(name, address), await self._ask(name, address, "maintenance/status", {}))
 
@@ -57,7 +57,7 @@ class Etcd:
 
     async def _ask(self, name: str, address: str, what: str, body: dict[str, Any]) -> dict[str, Any]:
         status, answer = await self._post(address, what, body)
-        if self._login is not None and _says(answer, "user name is empty", "invalid auth token"):
+        if self._login is not None and _error_message(answer, "user name is empty", "invalid auth token"):
             status, answer = await self._post(address, "auth/authenticate", self._login._asdict())
             if status == 200:
                 self._token = str(answer.get("token"))
@@ -66,7 +66,7 @@ class Etcd:
             return answer
         at = self._at(name, address)
         for begin, (reason, advice) in _REFUSALS.items():
-            if _says(answer, begin):
+            if _error_message(answer, begin):
                 raise Unsuitable(reason, f"{at} {advice}")
         if status == 404:
             # The peer port also answers /version and nothing under /v3.
@@ -80,10 +80,10 @@ class Etcd:
                 f"{at} does not serve etcd's JSON gateway, which the lab needs: start etcd (3.4 or later) "
                 f"with --enable-grpc-gateway=true, or set that in its configuration file{peer}",
             )
-        said = answer.get("message") or answer.get("error")
+        text = answer.get("message") or answer.get("error")
         raise Unsuitable(
             "NotSpoken",
-            f"{at} answers {status}{f' ({said})' if said else ''} to the request /v3/{what}: see its log",
+            f"{at} answers {status}{f' ({text})' if text else ''} to the request /v3/{what}: see its log",
         )
 
     async def _post(self, address: str, what: str, body: dict[str, Any]) -> tuple[int, dict[str, Any]]:
@@ -100,12 +100,12 @@ class Etcd:
         return f"{name} at {host_port(address, self._port)}"
 
 
-def read(at: str, answer: dict[str, Any]) -> Seen:
+def read(at: str, answer: dict[str, Any]) -> ServerStatus:
     """Parses the response to `maintenance/status`. `at` names the server in messages. Raises Unsuitable."""
     try:
         own, leader = answer["header"]["member_id"], answer.get("leader", "0")
         leads = own == leader
-        return Seen(
+        return ServerStatus(
             version=answer["version"],
             role="leader" if leads else "learner" if answer.get("isLearner") else "follower",
             leads=leads,
@@ -126,5 +126,5 @@ async def beginning(response: aiohttp.ClientResponse, longest: int) -> bytes:
     return raw
 
 
-def _says(answer: dict[str, Any], *parts: str) -> bool:
+def _error_message(answer: dict[str, Any], *parts: str) -> bool:
     return any(part in str(answer.get("message") or answer.get("error")) for part in parts)

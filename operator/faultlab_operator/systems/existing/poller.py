@@ -13,8 +13,8 @@ from faultlab_operator.systems.existing.etcd import Etcd
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.protocol_detection import check_port
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
-from faultlab_operator.systems.existing.selection import Guest
-from faultlab_operator.systems.existing.server_status import Login, Seen
+from faultlab_operator.systems.existing.selection import ExternalPod
+from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 
 KNOCK_S: Final = 3.0
 """How long one member may take to show what it is."""
@@ -22,12 +22,12 @@ REMEMBERED: Final = 32
 """Leaders by the group that follows them; the oldest are forgotten."""
 
 
-class Looks:
-    """One system's: give `look` to the members' hub, and `guests` whenever the pods have changed."""
+class StatusPoller:
+    """One system's: give `fetch_status` to the members' hub, and `guests` whenever the pods have changed."""
 
     def __init__(self, http: aiohttp.ClientSession, spec: ExistingSystemSpec, login: Login | None) -> None:
         self.spec = spec
-        self.guests: Mapping[str, Guest] = {}
+        self.guests: Mapping[str, ExternalPod] = {}
         self.refusals: dict[str, Unsuitable] = {}
         """The members that refused the last poll, for example after a password change, by name."""
         self._http = http
@@ -35,23 +35,23 @@ class Looks:
         self._etcd = Etcd(http, spec.client_port, login)
         self._leaders: dict[str, str] = {}
 
-    async def knock(self, guest: Guest) -> None:
+    async def knock(self, pod: ExternalPod) -> None:
         """Whether the member is what the manifest says, before it is asked again and again.
 
         Raises Unsuitable.
         """
-        assert guest.address is not None, "it runs"
-        at = (guest.name, guest.address, self.spec.client_port)
+        assert pod.address is not None, "it runs"
+        at = (pod.name, pod.address, self.spec.client_port)
         try:
             async with asyncio.timeout(KNOCK_S):
                 await check_port(self._http, self.spec.speaks, *at)
-                await self.look(guest.name, guest.address)
+                await self.fetch_status(pod.name, pod.address)
                 if self.spec.speaks == "etcd":
-                    await self._etcd.check_login(guest.name, guest.address)
+                    await self._etcd.check_login(pod.name, pod.address)
         except (OSError, TimeoutError, aiohttp.ClientError) as error:
-            raise Unsuitable("NoAnswer", self._nobody(guest, error)) from error
+            raise Unsuitable("NoAnswer", self._nobody(pod, error)) from error
 
-    async def look(self, name: str, address: str) -> MemberStatus:
+    async def fetch_status(self, name: str, address: str) -> MemberStatus:
         """Polls the member's current status. Raises MemberUnreachable, OSError."""
         refusal = None
         try:
@@ -64,7 +64,7 @@ class Looks:
                 self.refusals.pop(name, None)
             else:
                 self.refusals[name] = refusal
-        guest = self.guests.get(name)
+        pod = self.guests.get(name)
         return MemberStatus(
             system=self.spec.speaks,
             member=name,
@@ -73,19 +73,19 @@ class Looks:
             term=seen.term,
             leader=self.spec.leader or self._leader(name, seen),
             ready=seen.ready,
-            started_at=guest.started_at if guest is not None else "",
+            started_at=pod.started_at if pod is not None else "",
             applied_index=seen.applied_index,
         )
 
-    async def _ask(self, name: str, address: str) -> Seen:
+    async def _ask(self, name: str, address: str) -> ServerStatus:
         try:
             if self.spec.speaks == "etcd":
-                return await self._etcd.look(name, address)
-            return await redis.look(name, address, self.spec.client_port, self._login)
+                return await self._etcd.fetch_status(name, address)
+            return await redis.fetch_status(name, address, self.spec.client_port, self._login)
         except aiohttp.ClientError as error:
             raise OSError(str(error) or type(error).__name__) from error
 
-    def _leader(self, name: str, seen: Seen) -> str | None:
+    def _leader(self, name: str, seen: ServerStatus) -> str | None:
         """Its name, once it has been looked at itself."""
         if seen.leads:
             self._leaders.pop(seen.group, None)
@@ -95,14 +95,14 @@ class Looks:
             return name
         return self._leaders.get(seen.group)
 
-    def _nobody(self, guest: Guest, error: Exception) -> str:
-        assert guest.address is not None
+    def _nobody(self, pod: ExternalPod, error: Exception) -> str:
+        assert pod.address is not None
         port = self.spec.client_port
-        said = f"{guest.name}: nobody answers at {host_port(guest.address, port)} ({_why(error)})"
-        if not guest.ready:
-            return f"{said}; its pod is not Ready yet"
-        declared = f"; its containers name {', '.join(guest.ports)}" if guest.ports else ""
-        return f"{said}: set spec.port to the port that clients of {self.spec.speaks} use{declared}"
+        message = f"{pod.name}: nobody answers at {host_port(pod.address, port)} ({_why(error)})"
+        if not pod.ready:
+            return f"{message}; its pod is not Ready yet"
+        declared = f"; its containers name {', '.join(pod.ports)}" if pod.ports else ""
+        return f"{message}: set spec.port to the port that clients of {self.spec.speaks} use{declared}"
 
 
 def _why(error: Exception) -> str:

@@ -12,7 +12,7 @@ import aiohttp
 from faultlab.contract.addresses import host_port, url_host
 from faultlab_operator.systems.existing.etcd import beginning
 from faultlab_operator.systems.existing.problem import Unsuitable
-from faultlab_operator.systems.existing.resource import Speaks
+from faultlab_operator.systems.existing.resource import ClientProtocol
 
 Found = Literal["redis", "etcd", "http", "tls", "unknown"]
 
@@ -29,7 +29,9 @@ _ADVICE: Final[dict[Found, str]] = {
 }
 
 
-async def check_port(http: aiohttp.ClientSession, speaks: Speaks, name: str, address: str, port: int) -> None:
+async def check_port(
+    http: aiohttp.ClientSession, speaks: ClientProtocol, name: str, address: str, port: int
+) -> None:
     """Raises Unsuitable where the port speaks something else, OSError where nobody answers at all."""
     found = await recognise(http, address, port)
     if found != speaks:

@@ -13,7 +13,7 @@ from typing import Final
 
 from pydantic import ValidationError
 
-from faultlab_operator.children.ownership import is_going
+from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Cache, Object
@@ -21,12 +21,17 @@ from faultlab_operator.errors import BadSpec, NotFound
 from faultlab_operator.kube.conditions import condition_is
 from faultlab_operator.kube.resources import is_ours
 from faultlab_operator.services import Services
-from faultlab_operator.systems.existing.poller import Looks
+from faultlab_operator.systems.existing.poller import StatusPoller
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystem, ExistingSystemStatus
-from faultlab_operator.systems.existing.selection import Guest, check_namespace, find_guests, is_selected
+from faultlab_operator.systems.existing.selection import (
+    ExternalPod,
+    check_namespace,
+    find_external_pods,
+    is_selected,
+)
 from faultlab_operator.systems.existing.server_status import Login
-from faultlab_operator.systems.existing.status import news, observed, refused
+from faultlab_operator.systems.existing.status import observed, refused, status_events
 
 UNSETTLED_S: Final = 1.0
 """Until the next look while something is to be awaited or put right; changes of pods wake sooner."""
@@ -36,13 +41,13 @@ SOURCES: Final = ("Pod", "StatefulSet")
 
 
 @dataclass
-class _Known:
+class _State:
     """The state kept for one resource between reconciliations."""
 
     what: tuple[str, int, Login | None]
     """Its uid, its generation and the login: with others the members are other ones."""
-    looks: Looks
-    let_in: dict[str, str] = field(default_factory=dict)
+    poller: StatusPoller
+    admitted: dict[str, str] = field(default_factory=dict)
     """The pods, by name and uid, that have shown that they are what the manifest says."""
 
 
@@ -51,7 +56,7 @@ class ExistingSystemReconciler:
 
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._known: dict[Key, _Known] = {}
+        self._known: dict[Key, _State] = {}
 
     async def run(self) -> None:
         """Does nothing: this reconciler has no background work."""
@@ -60,7 +65,7 @@ class ExistingSystemReconciler:
     async def reconcile(self, key: Key) -> float | None:
         """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         obj = self._services.cache.get(*key)
-        if obj is None or is_going(obj):
+        if obj is None or is_terminating(obj):
             self._forget(key)
             return None
         try:
@@ -73,34 +78,36 @@ class ExistingSystemReconciler:
         except Unsuitable as problem:
             self._services.members.forget(key)
             status = refused(system, problem, self._services.clock.now())
-        await self._say(key, system, status)
+        await self._write_status(key, system, status)
         return SETTLED_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
 
     async def _observe(self, key: Key, system: ExistingSystem) -> ExistingSystemStatus:
         """Raises Unsuitable where there are no members that the lab may touch."""
         services = self._services
         check_namespace(key.namespace, services.cache.get("Namespace", "", key.namespace))
-        known = await self._know(key, system, await self._login(system))
+        known = await self._load_state(key, system, await self._login(system))
         pods, makers = (services.cache.list(kind, key.namespace) for kind in SOURCES)
-        guests = find_guests(system, pods, makers)
-        _check_leader(system, guests)
-        known.looks.guests = {guest.name: guest for guest in guests}
-        before = known.let_in
-        problems = await self._let_in(known, guests)
+        external_pods = find_external_pods(system, pods, makers)
+        _check_leader(system, external_pods)
+        known.poller.guests = {pod.name: pod for pod in external_pods}
+        before = known.admitted
+        problems = await self._admit(known, external_pods)
         services.members.follow(
             key,
-            tuple(guest.name for guest in guests),
-            {guest.name: guest.address for guest in guests if guest.address and guest.name in known.let_in},
-            {guest.name: guest.uid for guest in guests},
-            known.looks.look,
+            tuple(pod.name for pod in external_pods),
+            {pod.name: pod.address for pod in external_pods if pod.address and pod.name in known.admitted},
+            {pod.name: pod.uid for pod in external_pods},
+            known.poller.fetch_status,
         )
-        if known.let_in != before:
+        if known.admitted != before:
             await services.members.refresh(
                 key
             )  # what is known of them is not unknown because they are new here
-        return observed(system, guests, services.members.statuses(key), problems, self._services.clock.now())
+        return observed(
+            system, external_pods, services.members.statuses(key), problems, self._services.clock.now()
+        )
 
-    async def _know(self, key: Key, system: ExistingSystem, login: Login | None) -> _Known:
+    async def _load_state(self, key: Key, system: ExistingSystem, login: Login | None) -> _State:
         """Returns the resource's state and caches its pods, since no watch reports earlier pods again."""
         metadata, cache = system.metadata, self._services.cache
         known = self._known.get(key)
@@ -112,21 +119,21 @@ class ExistingSystemReconciler:
             for obj in await self._services.kube.list(kind, key.namespace):
                 if _is_needed(obj, cache):
                     cache.put(obj)
-        self._known[key] = _Known(what, Looks(self._services.http, system.spec, login))
+        self._known[key] = _State(what, StatusPoller(self._services.http, system.spec, login))
         return self._known[key]
 
-    async def _let_in(self, known: _Known, guests: Sequence[Guest]) -> dict[str, Unsuitable]:
+    async def _admit(self, known: _State, pods: Sequence[ExternalPod]) -> dict[str, Unsuitable]:
         """Has every pod that is new show what it is; says what is wrong with whom."""
-        uids = {guest.name: guest.uid for guest in guests}
-        known.let_in = {name: uid for name, uid in known.let_in.items() if uids.get(name) == uid}
-        problems = {name: why for name, why in known.looks.refusals.items() if name in known.let_in}
-        new = [guest for guest in guests if guest.address and guest.name not in known.let_in]
-        found = await asyncio.gather(*(_knock(known.looks, guest) for guest in new))
-        for guest, problem in zip(new, found, strict=True):
+        uids = {pod.name: pod.uid for pod in pods}
+        known.admitted = {name: uid for name, uid in known.admitted.items() if uids.get(name) == uid}
+        problems = {name: why for name, why in known.poller.refusals.items() if name in known.admitted}
+        new = [pod for pod in pods if pod.address and pod.name not in known.admitted]
+        found = await asyncio.gather(*(_probe(known.poller, pod) for pod in new))
+        for pod, problem in zip(new, found, strict=True):
             if problem is None:
-                known.let_in = known.let_in | {guest.name: guest.uid}
+                known.admitted = known.admitted | {pod.name: pod.uid}
             else:
-                problems[guest.name] = problem
+                problems[pod.name] = problem
         return problems
 
     async def _login(self, system: ExistingSystem) -> Login | None:
@@ -153,10 +160,10 @@ class ExistingSystemReconciler:
                 "NoSecret", f"Secret {name} has no usable key {error}: delete it, and make it with {make}"
             ) from error
 
-    async def _say(self, key: Key, system: ExistingSystem, status: ExistingSystemStatus) -> None:
+    async def _write_status(self, key: Key, system: ExistingSystem, status: ExistingSystemStatus) -> None:
         uid = system.metadata.uid
         if await self._services.kube.patch_status(*key, status.wire(), uid=uid):
-            for each in news(system.status, status):
+            for each in status_events(system.status, status):
                 await self._services.announce(key, each, uid=uid)
 
     def _forget(self, key: Key) -> None:
@@ -178,16 +185,16 @@ def _is_needed(obj: Object, cache: Cache) -> bool:
     )
 
 
-async def _knock(looks: Looks, guest: Guest) -> Unsuitable | None:
+async def _probe(poller: StatusPoller, pod: ExternalPod) -> Unsuitable | None:
     try:
-        await looks.knock(guest)
+        await poller.knock(pod)
     except Unsuitable as problem:
         return problem
     return None
 
 
-def _check_leader(system: ExistingSystem, guests: Sequence[Guest]) -> None:
-    names = [guest.name for guest in guests]
+def _check_leader(system: ExistingSystem, pods: Sequence[ExternalPod]) -> None:
+    names = [pod.name for pod in pods]
     if system.spec.leader is not None and system.spec.leader not in names:
         raise Unsuitable(
             "UnknownLeader",

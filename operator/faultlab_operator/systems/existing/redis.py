@@ -8,8 +8,8 @@ from typing import Final
 
 from faultlab.contract.addresses import host_port
 from faultlab_operator.systems.existing.problem import Unsuitable
-from faultlab_operator.systems.existing.resp import Strange, ask
-from faultlab_operator.systems.existing.server_status import Login, Seen
+from faultlab_operator.systems.existing.resp import InvalidReply, ask
+from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 
 _REFUSALS: Final = {
     "-NOAUTH": (
@@ -46,7 +46,7 @@ _MODES: Final = {
 }
 
 
-async def look(name: str, address: str, port: int, login: Login | None) -> Seen:
+async def fetch_status(name: str, address: str, port: int, login: Login | None) -> ServerStatus:
     """Asks the member. Raises Unsuitable, OSError."""
     at = f"{name} at {host_port(address, port)}"
     commands = [("PING",), ("INFO", "server"), ("INFO", "replication")]
@@ -54,17 +54,17 @@ async def look(name: str, address: str, port: int, login: Login | None) -> Seen:
         commands.insert(0, ("AUTH", *login))
     try:
         replies = await ask(address, port, *commands)
-    except Strange as error:
+    except InvalidReply as error:
         raise Unsuitable("NotSpoken", f"{at} does not answer as a Redis server: {error}") from error
     ping, *infos = replies[-3:]
     for reply in replies:
-        refusal = next((said for begin, said in _REFUSALS.items() if reply.startswith(begin)), None)
+        refusal = next((entry for begin, entry in _REFUSALS.items() if reply.startswith(begin)), None)
         if refusal is not None:
             raise Unsuitable(refusal[0], f"{at} {refusal[1]}")
     return read(at, ping, "\n".join(infos))
 
 
-def read(at: str, ping: str, info: str) -> Seen:
+def read(at: str, ping: str, info: str) -> ServerStatus:
     """Parses the replies to PING and INFO. `at` names the server in messages. Raises Unsuitable."""
     fields = dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
     # Valkey has its own names for mode and version; its redis_version is only what it is compatible with.
@@ -75,7 +75,7 @@ def read(at: str, ping: str, info: str) -> Seen:
         raise Unsuitable("NotSpoken", f"{at} does not say its role: {info[:80]!r}")
     leads = fields["role"] == "master"
     linked = leads or fields.get("master_link_status") == "up"
-    return Seen(
+    return ServerStatus(
         version=fields.get("valkey_version") or fields.get("redis_version", ""),
         role=fields["role"],
         leads=leads,

@@ -19,9 +19,9 @@ from faultlab_operator.resources.base import (
 )
 from faultlab_operator.resources.containers import SecretName
 
-Speaks = Literal["redis", "etcd"]
+ClientProtocol = Literal["redis", "etcd"]
 
-PORTS: Final[dict[Speaks, int]] = {"redis": 6379, "etcd": 2379}
+PORTS: Final[dict[ClientProtocol, int]] = {"redis": 6379, "etcd": 2379}
 """The default client port of each protocol."""
 
 MOST_MEMBERS: Final = 9
@@ -83,7 +83,7 @@ class ExistingSystemSpec(Model):
     """Which pods are the members, and how to connect to them."""
 
     selector: PodSelector
-    speaks: Speaks = Field(
+    speaks: ClientProtocol = Field(
         description="redis: redis-server and what is compatible with it, a primary with its replicas. etcd: "
         "version 3.4 or later."
     )

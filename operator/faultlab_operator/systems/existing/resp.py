@@ -6,7 +6,7 @@ from typing import Final
 LONGEST_REPLY: Final = 64 * 1024
 
 
-class Strange(Exception):
+class InvalidReply(Exception):
     """The response is not a Redis reply; `args[0]` is its beginning, empty if nothing arrived."""
 
 
@@ -32,15 +32,15 @@ async def _reply(reader: asyncio.StreamReader) -> str:
     try:
         line = await reader.readline()
     except ValueError as error:
-        raise Strange("an unterminated line") from error
+        raise InvalidReply("an unterminated line") from error
     text = line.rstrip(b"\r\n").decode(errors="replace")
     if line[:1] == b"$" and text[1:].isdigit() and int(text[1:]) <= LONGEST_REPLY:
         try:
             return (await reader.readexactly(int(text[1:]) + 2))[:-2].decode(errors="replace")
         except asyncio.IncompleteReadError as error:
-            raise Strange(text) from error
+            raise InvalidReply(text) from error
     if line[:1] == b"+" and line.endswith(b"\n"):
         return text[1:]
     if line[:1] == b"-" and line.endswith(b"\n"):
         return text
-    raise Strange(text[:80])
+    raise InvalidReply(text[:80])

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from faultlab.contract.labels import CHAOS, SYSTEM_KIND, SYSTEM_NAME
-from faultlab_operator.children.ownership import is_going
+from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import MOST_MEMBERS, ExistingSystem, PodSelector
 
@@ -21,7 +21,7 @@ LONGEST_NAME: Final = 63
 """The longest pod name that a fault can refer to."""
 
 
-class Guest(NamedTuple):
+class ExternalPod(NamedTuple):
     """A member's pod."""
 
     name: str
@@ -80,7 +80,9 @@ def check_namespace(name: str, namespace: Mapping[str, Any] | None) -> None:
         )
 
 
-def find_guests(system: ExistingSystem, pods: Sequence[Pod], makers: Sequence[Maker]) -> list[Guest]:
+def find_external_pods(
+    system: ExistingSystem, pods: Sequence[Pod], makers: Sequence[Maker]
+) -> list[ExternalPod]:
     """The members among the pods of its namespace, in order, with those that `makers` are about to make: one
     that is missing for a moment is still a member. Raises Unsuitable."""
     name = system.metadata.namespace
@@ -103,7 +105,8 @@ def find_guests(system: ExistingSystem, pods: Sequence[Pod], makers: Sequence[Ma
             "members: add a label to spec.selector that only its members have",
         )
     return sorted(
-        (_guest(pod, system.spec.client_port) for pod in found), key=lambda guest: _ordinal(guest.name)
+        (_external_pod(pod, system.spec.client_port) for pod in found),
+        key=lambda member: _ordinal(member.name),
     )
 
 
@@ -122,7 +125,7 @@ def is_selected(manifest: Mapping[str, Any], obj: Pod | Maker) -> bool:
 
 def _made_by(maker: Maker) -> list[Pod]:
     """Its pods as far as the StatefulSet tells of them."""
-    if is_going(maker):
+    if is_terminating(maker):
         return []
     spec, template = maker["spec"], maker["spec"]["template"]
     first = int((spec.get("ordinals") or {}).get("start") or 0)
@@ -155,14 +158,14 @@ def _check(pod: Pod) -> None:
 
 
 def _is_over(pod: Pod) -> bool:
-    return is_going(pod) or (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
+    return is_terminating(pod) or (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
 def _labels(pod: Pod) -> Mapping[str, str]:
     return (pod.get("metadata") or {}).get("labels") or {}
 
 
-def _guest(pod: Pod, port: int) -> Guest:
+def _external_pod(pod: Pod, port: int) -> ExternalPod:
     status = pod.get("status") or {}
     containers = (pod.get("spec") or {}).get("containers") or []
     ports = [(each["name"], port) for each in containers for port in each.get("ports") or ()]
@@ -170,7 +173,7 @@ def _guest(pod: Pod, port: int) -> Guest:
     serving = next((owner for owner, each in ports if each["containerPort"] == port), None)
     states = {each["name"]: each.get("state") or {} for each in status.get("containerStatuses") or ()}
     state = states.get(serving or (containers[0]["name"] if containers else ""), {})
-    return Guest(
+    return ExternalPod(
         name=pod["metadata"]["name"],
         address=status.get("podIP") or None,
         uid=pod["metadata"].get("uid", ""),

@@ -10,7 +10,7 @@ class Login(NamedTuple):
     password: str
 
 
-class Seen(NamedTuple):
+class ServerStatus(NamedTuple):
     """One server's answer, in its own words."""
 
     version: str

@@ -5,13 +5,13 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from faultlab.contract.run import MemberView, who_leads
-from faultlab_operator.children.status_types import Announcement, Said
+from faultlab_operator.children.status_types import Announcement, ConditionValue
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystem, ExistingSystemStatus, GuestStatus
-from faultlab_operator.systems.existing.selection import NOTHING_SELECTED, Guest
+from faultlab_operator.systems.existing.selection import NOTHING_SELECTED, ExternalPod
 
 ACCEPTED: Final = "Accepted"
 PATIENCE: Final = timedelta(seconds=3)
@@ -24,24 +24,24 @@ def refused(system: ExistingSystem, problem: Unsuitable, now: datetime) -> Exist
     # What was applied together with its pods is a moment earlier than these.
     early = problem.reason == NOTHING_SELECTED and _is_new(system.metadata.creation_timestamp, now)
     accepted = None if early else False
-    said = {ACCEPTED: (accepted, *because), "Ready": (False, *because)}
+    values = {ACCEPTED: (accepted, *because), "Ready": (False, *because)}
     return ExistingSystemStatus(
-        observed_generation=system.metadata.generation, conditions=_conditions(system, said, now)
+        observed_generation=system.metadata.generation, conditions=_conditions(system, values, now)
     )
 
 
 def observed(
     system: ExistingSystem,
-    guests: Sequence[Guest],
+    pods: Sequence[ExternalPod],
     views: Mapping[str, MemberView],
     problems: Mapping[str, Unsuitable],
     now: datetime,
 ) -> ExistingSystemStatus:
     """Builds the status from the members; `problems` belong to those that are not followed yet."""
-    members = [_member(guest, views.get(guest.name)) for guest in guests]
+    members = [_member(pod, views.get(pod.name)) for pod in pods]
     leader = who_leads(views)
     terms = {member.name: member.term for member in members if member.term is not None}
-    accepted = _accepted(system, guests, problems, now)
+    accepted = _accepted(system, pods, problems, now)
     return ExistingSystemStatus(
         observed_generation=system.metadata.generation,
         conditions=_conditions(
@@ -59,7 +59,7 @@ def observed(
     )
 
 
-def news(before: ExistingSystemStatus, after: ExistingSystemStatus) -> list[Announcement]:
+def status_events(before: ExistingSystemStatus, after: ExistingSystemStatus) -> list[Announcement]:
     """Returns the Events for a status change: a problem, its recovery, or a new leader."""
     found = []
     old, new = _condition(before), _condition(after)
@@ -79,20 +79,20 @@ def _condition(status: ExistingSystemStatus) -> Condition | None:
 
 
 def _accepted(
-    system: ExistingSystem, guests: Sequence[Guest], problems: Mapping[str, Unsuitable], now: datetime
+    system: ExistingSystem, pods: Sequence[ExternalPod], problems: Mapping[str, Unsuitable], now: datetime
 ) -> tuple[bool | None, str, str]:
     """Computes the Accepted condition; a problem with a pod that passes its probes needs the user."""
-    well = {guest.name for guest in guests if guest.ready and not _is_new(guest.started_at, now)}
+    well = {pod.name for pod in pods if pod.ready and not _is_new(pod.started_at, now)}
     for name in sorted(problems, key=lambda name: name not in well):
         return False if name in well else None, problems[name].reason, str(problems[name])
-    return True, "MembersAccepted", f"{len(guests)} pods speak {system.spec.speaks}, and may be tested"
+    return True, "MembersAccepted", f"{len(pods)} pods speak {system.spec.speaks}, and may be tested"
 
 
 def _is_new(since: str | None, now: datetime) -> bool:
     return bool(since) and now - parse_rfc3339(str(since)) < PATIENCE
 
 
-def _serve(members: Sequence[GuestStatus], leader: str | None) -> Said:
+def _serve(members: Sequence[GuestStatus], leader: str | None) -> ConditionValue:
     waiting = [member.name for member in members if not member.ready]
     if waiting:
         return False, "MembersNotReady", f"not ready: {', '.join(waiting)}"
@@ -104,13 +104,13 @@ def _serve(members: Sequence[GuestStatus], leader: str | None) -> Said:
     return True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready; {leader} leads"
 
 
-def _member(guest: Guest, view: MemberView | None) -> GuestStatus:
+def _member(pod: ExternalPod, view: MemberView | None) -> GuestStatus:
     status = None if view is None or not view.reachable else view.status
     if status is None:
-        return GuestStatus(name=guest.name, address=guest.address, reachable=False)
+        return GuestStatus(name=pod.name, address=pod.address, reachable=False)
     return GuestStatus(
-        name=guest.name,
-        address=guest.address,
+        name=pod.name,
+        address=pod.address,
         reachable=True,
         ready=status.ready,
         role=status.role,
@@ -121,10 +121,10 @@ def _member(guest: Guest, view: MemberView | None) -> GuestStatus:
 
 
 def _conditions(
-    system: ExistingSystem, said: Mapping[str, tuple[bool | None, str, str]], now: datetime
+    system: ExistingSystem, values: Mapping[str, tuple[bool | None, str, str]], now: datetime
 ) -> list[Condition]:
     conditions = system.status.conditions
-    for kind, (status, reason, message) in said.items():
+    for kind, (status, reason, message) in values.items():
         conditions = set_condition(
             conditions, kind, status, reason, message, generation=system.metadata.generation, now=now
         )

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from faultlab_operator.systems.contract import MembersCheck, MembersMeasure, Place, System, SystemReconciler
-from faultlab_operator.systems.locks.account import account, losses_heard_late
+from faultlab_operator.systems.locks.account import account, losses_noticed_late
 from faultlab_operator.systems.locks.checks import (
     backend_of,
     held_in_turn,
@@ -76,7 +76,7 @@ SYSTEM: Final = System(
     measures={
         "lossesHeardLate": MembersMeasure(
             "Did every client that lost a lock learn of it before somebody else got the lock?",
-            losses_heard_late,
+            losses_noticed_late,
             of_load=False,
         )
     },

@@ -24,7 +24,7 @@ from faultlab_operator.systems.locks.incidents import (
 )
 from faultlab_operator.systems.locks.members import CLIENTS
 from faultlab_operator.systems.locks.resource import LockComparisonSpec, Steps
-from faultlab_operator.systems.locks.throughput import at_work_together, measured, pace_of, step_of
+from faultlab_operator.systems.locks.throughput import common_window, measured, pace_of, step_of
 
 NS_PER_S: Final = 1_000_000_000
 
@@ -81,7 +81,7 @@ def account(run: SystemRun) -> Account:
     """A line of the table for each lock, and sentences about what went wrong."""
     settings = LockComparisonSpec.model_validate(run.settings)
     parts, incidents = list[PartRecord](), list[Incident]()
-    together, evidence = at_work_together(run.operations, run.parts), evidence_of(run.events)
+    together, evidence = common_window(run.operations, run.parts), evidence_of(run.events)
     for lock in run.parts:
         operations = [op for op in run.operations if op.key == lock]
         events = [event for event in run.events if backend_of(event) == lock]
@@ -116,7 +116,7 @@ def _most_important(incidents: Sequence[Incident]) -> list[Incident]:
     return sorted(ranked[:2])
 
 
-def losses_heard_late(run: SystemRun) -> tuple[float | None, str]:
+def losses_noticed_late(run: SystemRun) -> tuple[float | None, str]:
     """How many clients heard that they had lost the lock only when somebody else had got it."""
     lost, late = 0, dict[str, int]()
     for lock in run.parts:
@@ -171,7 +171,7 @@ def _happened(holds: Mapping[str, Hold], waits: Sequence[Wait], events: Sequence
     shared = sum(event.type == OVERLAP for event in events)
     late = [str(event.detail).endswith("accepted") for event in events if event.type == STALE_WRITE]
     accepted, refused = late.count(True), late.count(False)
-    said = [
+    sentences = [
         counted(len(holds), "hold"),
         f"{shared} while somebody else still held it" if shared else "",
         f"{counted(accepted, 'late write')} accepted" if accepted else "",
@@ -179,7 +179,7 @@ def _happened(holds: Mapping[str, Hold], waits: Sequence[Wait], events: Sequence
         f"available {100 * availability(holds, waits):.0f} % of the time",
     ]
     longest_ns = max((wait.length_ns for wait in waits), default=0)
-    return f"{', '.join(filter(None, said))}; others waited up to {seconds(longest_ns)}"
+    return f"{', '.join(filter(None, sentences))}; others waited up to {seconds(longest_ns)}"
 
 
 def _pace(operations: Sequence[Operation], clients: int, during: tuple[int, int]) -> str:

@@ -61,8 +61,8 @@ def held_in_turn(history: Sequence[Event], judge: Judge) -> CheckRecord:
     if found.result == "unknown":
         return msgspec.structs.replace(found, operations=0)
     holds = sum(1 for event in history if event.f == "acquire" and event.type == "ok")
-    said = f"all {holds} holds came one after the other" if found.result == "pass" else found.message
-    return msgspec.structs.replace(found, operations=holds, message=said)
+    message = f"all {holds} holds came one after the other" if found.result == "pass" else found.message
+    return msgspec.structs.replace(found, operations=holds, message=message)
 
 
 def _two_holders(events: Sequence[Event], judge: Judge) -> CheckRecord | None:
@@ -101,16 +101,16 @@ def late_writes_refused(history: Sequence[Event], _judge: Judge) -> CheckRecord:
     taken = [write for write in late if _is_taken(write)]
     lower = lower_token(history)
     if lower is not None:
-        said = f"the register that compares tokens has the write of {lower} after one with a greater token"
-        return CheckRecord(name, "fail", max(1, len(late)), 0.0, said)
+        message = f"the register that compares tokens has the write of {lower} after one with a greater token"
+        return CheckRecord(name, "fail", max(1, len(late)), 0.0, message)
     unclear = [write for write in writes.answered if _is_taken(write) and writes.is_late(write) is None]
     under_way = [write for write in writes.unanswered if writes.is_overtaken(write)]
     if taken:
         who = taken[0].value
         return CheckRecord(name, "fail", len(late), 0.0, f"{who} wrote after a later holder had entered")
     if unclear or under_way:
-        said = f"{(unclear or under_way)[0].value} wrote as a later holder entered"
-        refused = f"{said}, and was refused for its old token"
+        message = f"{(unclear or under_way)[0].value} wrote as a later holder entered"
+        refused = f"{message}, and was refused for its old token"
         return CheckRecord(name, "unknown", len(late) + len(unclear) + len(under_way), 0.0, refused)
     times = "1 late write was" if len(late) == 1 else f"{len(late)} late writes were"
     return CheckRecord(name, "pass", len(late), 0.0, f"{times} refused for an old token")

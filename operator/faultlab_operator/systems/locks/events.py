@@ -8,34 +8,34 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.services import Services
 
-WORTH_AN_EVENT: Final = ("Overlap", "StaleWrite")
+PUBLISHED_EVENTS: Final = ("Overlap", "StaleWrite")
 MOST: Final = 32
 """Between two looks, the last ones. How many are written is bounded again by who writes them."""
 
 
-class LockNews:
+class LockEventPublisher:
     """Knows what it has told already. What happened before the operator started is not told again."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
         self._since = services.clock.now()
-        self._told = dict[Key, MemberEvent]()
+        self._last_posted = dict[Key, MemberEvent]()
 
     async def post(self, key: Key, uid: str) -> None:
         """Writes what is new since the last time."""
-        heard = list[MemberEvent]()
-        self._services.members.subscribe(key, heard.append)()  # at once come those that are remembered
-        last = self._told.get(key)
+        received = list[MemberEvent]()
+        self._services.members.subscribe(key, received.append)()  # at once come those that are remembered
+        last = self._last_posted.get(key)
         since = self._since if last is None else parse_rfc3339(last.wall_time)
         # Only the guard tells these, so they come in the order of time.
-        seen = [event for event in heard if event.type in WORTH_AN_EVENT]
+        seen = [event for event in received if event.type in PUBLISHED_EVENTS]
         new = [event for event in seen if parse_rfc3339(event.wall_time) > since]
         for event in new[-MOST:]:
-            said = f"{event.message}, at {event.wall_time}"
-            await self._services.announce(key, Announcement("Warning", event.type, said), uid=uid)
+            message = f"{event.message}, at {event.wall_time}"
+            await self._services.announce(key, Announcement("Warning", event.type, message), uid=uid)
         if new:
-            self._told[key] = new[-1]
+            self._last_posted[key] = new[-1]
 
     def forget(self, key: Key) -> None:
         """It is gone."""
-        self._told.pop(key, None)
+        self._last_posted.pop(key, None)

@@ -104,13 +104,13 @@ def long_waits(
 def _meanwhile(wait: Wait, holds: Mapping[str, Hold]) -> str:
     earlier = [hold for hold in holds.values() if hold.from_ns < wait.until_ns]
     grants = Counter(hold.pod for hold in earlier if hold.from_ns > wait.from_ns)
-    said = [f"{pod} got it {counted(count, 'time')}" for pod, count in grants.most_common()]
-    said += [
+    clauses = [f"{pod} got it {counted(count, 'time')}" for pod, count in grants.most_common()]
+    clauses += [
         f"{hold.pod} held it from {seconds(hold.from_ns)} to {seconds(hold.until_ns)}"
         for hold in earlier
         if hold.until_ns is not None and hold.until_ns - max(hold.from_ns, wait.from_ns) > UNUSUAL_NS
     ][:1]
-    return " and ".join(said) or "nobody else got it"
+    return " and ".join(clauses) or "nobody else got it"
 
 
 def _lease_end(hold: Hold, event: RunEvent, evidence: Evidence | None) -> int | None:

@@ -6,8 +6,8 @@ from typing import Final
 from pydantic import ValidationError
 
 from faultlab_operator.children.apply import REAPPLY_S, follow_pods
-from faultlab_operator.children.ownership import controller_uid, is_going
-from faultlab_operator.children.status_types import Said
+from faultlab_operator.children.ownership import controller_uid, is_terminating
+from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
@@ -15,7 +15,7 @@ from faultlab_operator.errors import BadSpec, Refused
 from faultlab_operator.kube.conditions import condition_is
 from faultlab_operator.services import Services
 from faultlab_operator.systems.locks.children import client_children, server_children
-from faultlab_operator.systems.locks.events import LockNews
+from faultlab_operator.systems.locks.events import LockEventPublisher
 from faultlab_operator.systems.locks.members import (
     GUARD,
     guard_name,
@@ -26,7 +26,7 @@ from faultlab_operator.systems.locks.resource import LockComparison
 from faultlab_operator.systems.locks.status import LocksStatus, comparison_status
 
 UNSETTLED_S: Final = 0.5
-LOOK_S: Final = 2.0
+POLL_INTERVAL_S: Final = 2.0
 """Between two looks at the counts of one that is Ready."""
 
 
@@ -37,7 +37,7 @@ class LockComparisonReconciler:
         self._services = services
         self._applied: dict[tuple[str, str], float] = {}
         """The time of the last apply, by the comparison's uid and what was applied."""
-        self._news = LockNews(services)
+        self._events = LockEventPublisher(services)
 
     async def run(self) -> None:
         """Does nothing: this reconciler has no background work."""
@@ -47,9 +47,9 @@ class LockComparisonReconciler:
         """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         services = self._services
         obj = services.cache.get(*key)
-        if obj is None or is_going(obj):
+        if obj is None or is_terminating(obj):
             services.members.forget(key)
-            self._news.forget(key)
+            self._events.forget(key)
             return None
         try:
             comparison = LockComparison.parse(obj)
@@ -57,18 +57,18 @@ class LockComparisonReconciler:
             raise BadSpec(f"{key}: {model_problem(error)}") from error
         names = tuple(places(key.name, comparison.spec.backends))
         pods = {name: services.cache.get("Pod", key.namespace, name) for name in names}
-        waiting = await self._bring_about(key, comparison, pods)
+        waiting = await self._converge(key, comparison, pods)
         self._follow(key, comparison, pods)
         ready = {name: pod is not None and _is_ready(pod) for name, pod in pods.items()}
         views = services.members.statuses(key)
         status = comparison_status(comparison, ready, views, waiting, services.clock.now())
         await services.kube.patch_status(*key, status.wire(), uid=comparison.metadata.uid)
-        await self._news.post(key, str(comparison.metadata.uid))
-        return LOOK_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
+        await self._events.post(key, str(comparison.metadata.uid))
+        return POLL_INTERVAL_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
 
-    async def _bring_about(
+    async def _converge(
         self, key: Key, comparison: LockComparison, pods: dict[str, Object | None]
-    ) -> Said | None:
+    ) -> ConditionValue | None:
         """Applies what is to be there by now; says what has to be awaited first."""
         uid, image = comparison.metadata.uid, self._services.settings.image
         name = f"{key.name}-{GUARD}"

@@ -9,7 +9,7 @@ import msgspec
 from faultlab.contract.locks import LockCounts, LockersStatus
 from faultlab.contract.member import MemberStatus
 from faultlab.contract.run import MemberView
-from faultlab_operator.children.status_types import Said
+from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.systems.locks.members import guard_name, locker_names
 from faultlab_operator.systems.locks.resource import (
@@ -32,18 +32,18 @@ def comparison_status(
     comparison: LockComparison,
     pods: Mapping[str, bool],
     views: Mapping[str, MemberView],
-    waiting: Said | None,
+    waiting: ConditionValue | None,
     now: datetime,
 ) -> LockComparisonStatus:
     """`pods`: every member and whether its pod is Ready. `waiting`: what has to be awaited before
     anything."""
     missing = [name for name, ready in pods.items() if not ready]
-    said = waiting or (
+    condition = waiting or (
         (False, "MembersNotReady", f"not ready: {', '.join(missing)}")
         if missing
         else (True, "AllMembersReady", f"{len(pods)} of {len(pods)} members are ready")
     )
-    guard = _said(views.get(guard_name(comparison.metadata.name)))
+    guard = _describe(views.get(guard_name(comparison.metadata.name)))
     counts = (
         {lock: msgspec.convert(found, LockCounts) for lock, found in guard.shows.items()} if guard else {}
     )
@@ -51,7 +51,11 @@ def comparison_status(
     return LockComparisonStatus(
         observed_generation=comparison.metadata.generation,
         conditions=set_condition(
-            comparison.status.conditions, "Ready", *said, generation=comparison.metadata.generation, now=now
+            comparison.status.conditions,
+            "Ready",
+            *condition,
+            generation=comparison.metadata.generation,
+            now=now,
         ),
         backends=backends,
         ready_members=f"{len(pods) - len(missing)}/{len(pods)}",
@@ -65,7 +69,7 @@ def comparison_status(
     )
 
 
-def _said(view: MemberView | None) -> LocksStatus | None:
+def _describe(view: MemberView | None) -> LocksStatus | None:
     status: MemberStatus | None = None if view is None else view.status
     return status if isinstance(status, LocksStatus) else None
 
@@ -77,7 +81,7 @@ def _backend(
     views: Mapping[str, MemberView],
 ) -> BackendStatus:
     count = counts.get(backend.type, LockCounts())
-    lockers = [_said(views.get(pod)) for pod in locker_names(comparison.metadata.name, backend).values()]
+    lockers = [_describe(views.get(pod)) for pod in locker_names(comparison.metadata.name, backend).values()]
     known = [each for each in lockers if each is not None]
     return BackendStatus(
         type=backend.type,

@@ -29,7 +29,7 @@ class Pace(NamedTuple):
     """How many of those who wait look whether it is their turn, each time that the lock is given back."""
 
 
-def at_work_together(operations: Sequence[Operation], locks: Sequence[str]) -> tuple[int, int]:
+def common_window(operations: Sequence[Operation], locks: Sequence[str]) -> tuple[int, int]:
     """Returns the window, in nanoseconds, in which the clients of all locks were active. Whoever begins first
     has the machine to itself for a while. Where they have no time in common the span is empty."""
     spans = [[op for op in operations if op.key == lock] for lock in locks]

@@ -63,9 +63,9 @@ def single_value_chosen(events: Sequence[RunEvent]) -> tuple[int, Finding | None
     if len(by_value) < 2:
         return len(learned), None
     first, second, *others = by_value.values()
-    said = f"{first.subject} has learned {first.detail!r}, and {second.subject} {second.detail!r}"
+    message = f"{first.subject} has learned {first.detail!r}, and {second.subject} {second.detail!r}"
     more = f" (and {len(others)} more were learned)" if others else ""
-    return len(learned), (f"more than one value was chosen: {said}{more}", [first, second])
+    return len(learned), (f"more than one value was chosen: {message}{more}", [first, second])
 
 
 def _account(run: SystemRun) -> Account:

@@ -74,8 +74,8 @@ async def _post(http: aiohttp.ClientSession, url: str, proof: str, body: bytes, 
 
 def _refusal(url: str, status: int, answer: bytes) -> MemberRefused:
     try:
-        said = msgspec.json.decode(answer, type=_Refusal)
+        refusal = msgspec.json.decode(answer, type=_Refusal)
     except msgspec.DecodeError:
-        said = _Refusal(answer.decode(errors="replace")[:300].strip())
-    words = said.error or ("another member leads" if said.leader else f"it answered {status}")
-    return MemberRefused(f"{url}: {words}", status, said.leader)
+        refusal = _Refusal(answer.decode(errors="replace")[:300].strip())
+    words = refusal.error or ("another member leads" if refusal.leader else f"it answered {status}")
+    return MemberRefused(f"{url}: {words}", status, refusal.leader)

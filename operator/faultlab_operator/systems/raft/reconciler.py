@@ -8,7 +8,7 @@ from pydantic import ValidationError
 
 from faultlab.contract.member import RaftStatus
 from faultlab_operator.children.apply import REAPPLY_S, ChildrenKeeper, follow_pods
-from faultlab_operator.children.ownership import controller_uid, is_going, volumes_are_going
+from faultlab_operator.children.ownership import controller_uid, is_terminating, volumes_are_terminating
 from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.core import Key
@@ -24,11 +24,11 @@ from faultlab_operator.systems.raft.children import (
     raft_selector,
 )
 from faultlab_operator.systems.raft.elections import ElectionAnnouncer
-from faultlab_operator.systems.raft.membership import SETTLED, MembershipKeeper, Outcome, membership_news
+from faultlab_operator.systems.raft.membership import SETTLED, MembershipKeeper, Outcome, membership_events
 from faultlab_operator.systems.raft.resource import RaftCluster
 from faultlab_operator.systems.raft.roller import Roller
-from faultlab_operator.systems.raft.rollout import look
-from faultlab_operator.systems.raft.status import cluster_status, is_rolled_out, rollout_news
+from faultlab_operator.systems.raft.rollout import observe_members
+from faultlab_operator.systems.raft.status import cluster_status, is_rolled_out, rollout_event
 from faultlab_operator.systems.raft.summary import summarise
 from faultlab_operator.systems.raft.validation import cluster_problem
 
@@ -61,7 +61,7 @@ class RaftClusterReconciler:
         """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         services = self._services
         obj = services.cache.get(*key)
-        uid = None if obj is None or is_going(obj) else obj["metadata"].get("uid")
+        uid = None if obj is None or is_terminating(obj) else obj["metadata"].get("uid")
         if self._uids.get(key, uid) != uid:
             self._forget(key)  # whether or not there is another of its name: nothing is handed down to that
         if obj is None or uid is None:
@@ -80,13 +80,13 @@ class RaftClusterReconciler:
         if stateful_set is not None and controller_uid(stateful_set) != cluster.metadata.uid:
             await self._wait_for_predecessor(cluster, stateful_set)
             return UNSETTLED_S
-        if stateful_set is None and await volumes_are_going(
+        if stateful_set is None and await volumes_are_terminating(
             services.kube, key.namespace, raft_selector(cluster)
         ):
             message = f"volumes of an earlier RaftCluster {key.name} are still being deleted"
-            await self._say_not_ready(cluster, "WaitingForPredecessor", message)
+            await self._report_not_ready(cluster, "WaitingForPredecessor", message)
             return UNSETTLED_S
-        return await self._bring_about(key, cluster)
+        return await self._converge(key, cluster)
 
     def _forget(self, key: Key) -> None:
         self._uids.pop(key, None)
@@ -97,11 +97,11 @@ class RaftClusterReconciler:
         self._announcer.forget(key)
         self._services.members.forget(key)
 
-    async def _bring_about(self, key: Key, cluster: RaftCluster) -> float | None:
+    async def _converge(self, key: Key, cluster: RaftCluster) -> float | None:
         try:
             await self._keys.establish(key, cluster.metadata, raft_labels(cluster))
         except SecretUnusable as error:
-            await self._say_not_ready(cluster, "KeyUnusable", str(error))
+            await self._report_not_ready(cluster, "KeyUnusable", str(error))
             return UNSETTLED_S
         await self._note_beginning(key, cluster)
         pods, pods_now = self._pods(cluster), self._pods_wanted_now(cluster)
@@ -111,25 +111,27 @@ class RaftClusterReconciler:
         try:
             await self._children.apply(key, str(cluster.metadata.uid), children)
         except Refused as error:
-            await self._say_not_ready(cluster, "ChildRefused", f"the API server refused a child: {error}")
+            await self._report_not_ready(cluster, "ChildRefused", f"the API server refused a child: {error}")
             return REAPPLY_S
         await self._members.tidy(key, cluster, pods, outcome)
         self._follow(key, cluster, outcome)
         wanted_hash = config_hash_of(next(child for child in children if child["kind"] == "StatefulSet"))
         names = member_names(key.name, outcome.membership.pods)
         await self._roller.roll(key, cluster, names, wanted_hash, lambda: self._pods(cluster))
-        return await self._say(key, cluster, outcome, wanted_hash)
+        return await self._write_status(key, cluster, outcome, wanted_hash)
 
-    async def _say(self, key: Key, cluster: RaftCluster, outcome: Outcome, wanted_hash: str) -> float:
+    async def _write_status(
+        self, key: Key, cluster: RaftCluster, outcome: Outcome, wanted_hash: str
+    ) -> float:
         """Writes the status, posts what is news in it, and says when to look again."""
         services = self._services
         views = services.members.statuses(key)
         names = member_names(key.name, outcome.membership.pods)
-        members = look(names, self._pods(cluster), wanted_hash, views)
+        members = observe_members(names, self._pods(cluster), wanted_hash, views)
         status = cluster_status(cluster, summarise(views), members, outcome, now=services.clock.now())
         if await services.kube.patch_status(*key, status.wire(), uid=cluster.metadata.uid):
-            rolled = rollout_news(cluster.status, status)
-            for news in [*membership_news(cluster.status, status), *([rolled] if rolled else [])]:
+            rolled = rollout_event(cluster.status, status)
+            for news in [*membership_events(cluster.status, status), *([rolled] if rolled else [])]:
                 await services.announce(key, news, uid=cluster.metadata.uid)
         if not condition_is(status.conditions, SETTLED) and status.leader is not None:
             return CHANGING_S
@@ -169,18 +171,18 @@ class RaftClusterReconciler:
     async def _wait_for_predecessor(self, cluster: RaftCluster, stateful_set: Mapping[str, Any]) -> None:
         name = stateful_set["metadata"]["name"]
         if controller_uid(stateful_set) is None:
-            await self._say_not_ready(
+            await self._report_not_ready(
                 cluster,
                 "NameTaken",
                 f"there is a StatefulSet {name} that is not the lab's: delete it, or give this RaftCluster "
                 "another name",
             )
         else:
-            await self._say_not_ready(
+            await self._report_not_ready(
                 cluster, "WaitingForPredecessor", f"an earlier StatefulSet {name} is still being deleted"
             )
 
-    async def _say_not_ready(self, cluster: RaftCluster, reason: str, message: str) -> None:
+    async def _report_not_ready(self, cluster: RaftCluster, reason: str, message: str) -> None:
         status = cluster.status.model_copy(
             update={
                 "observed_generation": cluster.metadata.generation,

@@ -13,7 +13,7 @@ from faultlab_operator.services import Services
 from faultlab_operator.systems.raft.admin_commands import hand_over, patience_s
 from faultlab_operator.systems.raft.children import config_hash_of
 from faultlab_operator.systems.raft.resource import RaftCluster
-from faultlab_operator.systems.raft.rollout import Member, look, next_to_restart, successor
+from faultlab_operator.systems.raft.rollout import Member, next_to_restart, observe_members, successor
 from faultlab_operator.systems.raft.summary import Summary, summarise
 
 log = logging.getLogger(__name__)
@@ -41,7 +41,7 @@ class Roller:
             return
 
         def see(views: Mapping[str, MemberView]) -> tuple[Summary, tuple[Member, ...]]:
-            return summarise(views), look(names, pods(), wanted_hash, views)
+            return summarise(views), observe_members(names, pods(), wanted_hash, views)
 
         summary, members = see(self._services.members.statuses(key))
         if next_to_restart(members, summary.leader) is None:

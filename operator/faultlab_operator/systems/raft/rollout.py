@@ -16,7 +16,7 @@ from typing import Any, Final, Literal
 from faultlab.contract.member import RaftStatus
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.common import CONFIG_HASH
-from faultlab_operator.children.ownership import is_going
+from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.systems.raft.summary import summarise
 
 CLOSE: Final = 1000
@@ -48,7 +48,7 @@ class Member:
     """Why it does not take part as it should, in words; empty if it does."""
 
 
-def look(
+def observe_members(
     names: Sequence[str], pods: Sequence[Mapping[str, Any]], wanted_hash: str, views: Mapping[str, MemberView]
 ) -> tuple[Member, ...]:
     """The members, each with what is amiss. `pods` are all of the cluster's own, those on the way out
@@ -123,7 +123,7 @@ def _member(
         return Member(name, "missing", problem="its pod does not exist yet")
     metadata = pod["metadata"]
     template = str((metadata.get("annotations") or {}).get(CONFIG_HASH))
-    going = is_going(pod)
+    going = is_terminating(pod)
     ready, trouble = pod_is_ready(pod), pod_trouble(pod)
     return Member(
         name,

@@ -5,14 +5,14 @@ from datetime import datetime
 from typing import Final
 
 from faultlab.contract.member import ConfigurationStatus
-from faultlab_operator.children.status_types import Announcement, Said
+from faultlab_operator.children.status_types import Announcement, ConditionValue
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.kube.conditions import condition_is, set_condition
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.raft.children import raft_selector
 from faultlab_operator.systems.raft.membership.configuration import as_status, ids, names
 from faultlab_operator.systems.raft.membership.plan import INITIALIZED
-from faultlab_operator.systems.raft.membership.words import BLOCKED, SETTLED, Outcome, membership_said
+from faultlab_operator.systems.raft.membership.words import BLOCKED, SETTLED, Outcome, membership_condition
 from faultlab_operator.systems.raft.resource import MemberStatus, RaftCluster, RaftClusterStatus
 from faultlab_operator.systems.raft.rollout import Member, awaited
 from faultlab_operator.systems.raft.summary import Summary
@@ -31,9 +31,9 @@ def cluster_status(
     """The whole status."""
     selector = ",".join(f"{label}={value}" for label, value in sorted(raft_selector(cluster).items()))
     rolled_out = _rolled_out(members, _condition(cluster.status.conditions, "RolledOut"), now)
-    settled = membership_said(cluster, outcome)
+    settled = membership_condition(cluster, outcome)
     serve = _serve(summary, members)
-    said = {
+    reported = {
         "Ready": serve if settled[0] or not serve[0] else settled,
         "Available": _available(summary, outcome.configuration),
         "Progressing": _progressing(members, rolled_out, settled),
@@ -42,7 +42,7 @@ def cluster_status(
         INITIALIZED: _initialized(cluster, serve),
     }
     conditions = cluster.status.conditions
-    for kind, (status, reason, message) in said.items():
+    for kind, (status, reason, message) in reported.items():
         conditions = set_condition(
             conditions, kind, status, reason, message, generation=cluster.metadata.generation, now=now
         )
@@ -78,11 +78,11 @@ def _with_part(member: MemberStatus, configuration: ConfigurationStatus | None) 
 
 def is_rolled_out(status: RaftClusterStatus) -> bool:
     """Whether the status says that every member runs the current template."""
-    said = _condition(status.conditions, "RolledOut")
-    return said is not None and said.status == "True"
+    reported = _condition(status.conditions, "RolledOut")
+    return reported is not None and reported.status == "True"
 
 
-def rollout_news(before: RaftClusterStatus, after: RaftClusterStatus) -> Announcement | None:
+def rollout_event(before: RaftClusterStatus, after: RaftClusterStatus) -> Announcement | None:
     """Returns an Event if a rollout began, stalled or finished. A first start is no rollout."""
     old, new = (_condition(status.conditions, "RolledOut") for status in (before, after))
     if old is None or new is None or (old.status, old.reason) == (new.status, new.reason):
@@ -96,7 +96,7 @@ def rollout_news(before: RaftClusterStatus, after: RaftClusterStatus) -> Announc
     return None
 
 
-def _serve(summary: Summary, members: Sequence[Member]) -> Said:
+def _serve(summary: Summary, members: Sequence[Member]) -> ConditionValue:
     """Whether all members that there are serve."""
     led = f"{summary.leader} leads term {summary.term}"
     if summary.ready < len(members):
@@ -113,14 +113,14 @@ def _serve(summary: Summary, members: Sequence[Member]) -> Said:
     return True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready; {led}"
 
 
-def _initialized(cluster: RaftCluster, serve: Said) -> Said:
+def _initialized(cluster: RaftCluster, serve: ConditionValue) -> ConditionValue:
     """Once true it stays so: from the first time on that all members served, an empty volume is a loss."""
     if condition_is(cluster.status.conditions, INITIALIZED) or serve[0]:
         return True, "AllMembersServed", "all members have been ready: one that lost its data is replaced"
     return False, "Starting", "not all members have been ready yet"
 
 
-def _available(summary: Summary, configuration: ConfigurationStatus | None) -> Said:
+def _available(summary: Summary, configuration: ConfigurationStatus | None) -> ConditionValue:
     if summary.has_majority(configuration):
         return (
             True,
@@ -130,7 +130,7 @@ def _available(summary: Summary, configuration: ConfigurationStatus | None) -> S
     return False, "NoMajority", "no leader has a majority of ready members: writes cannot succeed"
 
 
-def _rolled_out(members: Sequence[Member], before: Condition | None, now: datetime) -> Said:
+def _rolled_out(members: Sequence[Member], before: Condition | None, now: datetime) -> ConditionValue:
     """Once every member was well with the current template this stays true, whatever befalls a member:
     Ready says that. It takes another template to make it false."""
     stale = any(member.stale for member in members)
@@ -149,7 +149,9 @@ def _rolled_out(members: Sequence[Member], before: Condition | None, now: dateti
     return False, ROLLING, text
 
 
-def _progressing(members: Sequence[Member], rolled_out: Said, settled: Said) -> Said:
+def _progressing(
+    members: Sequence[Member], rolled_out: ConditionValue, settled: ConditionValue
+) -> ConditionValue:
     done, reason, message = rolled_out
     if not done:
         return reason != STUCK, reason, message

@@ -25,13 +25,13 @@ def account(run: SystemRun) -> Account:
 
     Before: when something was first done about a hot spot, else the seconds in which the load began.
     """
-    told = story(run)
+    narrative = story(run)
     run = under_load(run)
     seen, drawn = pictures(run), heat_map(run.events)
     cured_ns = first_cure_ns(run.events)
     begin = spread(seen, cured_ns, seconds=1) if cured_ns is not None else None
     before, after = begin or spread(seen[:WINDOW_S]), spread(seen)
-    return told._replace(
+    return narrative._replace(
         heat_maps=() if drawn is None else (drawn,),
         tables=() if before is None or after is None else tuple(_tables(before, after)),
     )

@@ -16,7 +16,7 @@ _ANSWERS: Final = (200, 202, 409)
 _decode = msgspec.json.Decoder(SettingsReply).decode
 
 
-async def tell_settings(
+async def send_settings(
     http: aiohttp.ClientSession, base: str, proof: str, settings: StoreSettings
 ) -> SettingsReply:
     """Says what shall be from now on; the answer says whether it is. Raises MemberRefused (the proof is not
@@ -30,8 +30,8 @@ async def tell_settings(
         ) as response:
             answer = await response.read()
             if response.status not in _ANSWERS:
-                said = answer.decode(errors="replace")[:300].strip()
-                raise MemberRefused(f"{url}: {said or response.status}", response.status, None)
+                detail = answer.decode(errors="replace")[:300].strip()
+                raise MemberRefused(f"{url}: {detail or response.status}", response.status, None)
             reply = _decode(answer)
     except (aiohttp.ClientError, OSError, TimeoutError, msgspec.DecodeError) as error:
         raise MemberUnreachable(f"{url}: {error or type(error).__name__}") from error

@@ -27,7 +27,7 @@ _decode = msgspec.json.Decoder(Handover).decode
 _decode_picture = msgspec.json.Decoder(LoadPicture).decode
 
 
-class _Told(NamedTuple):
+class _Report(NamedTuple):
     """One `Took` or `Gave`."""
 
     event: RunEvent
@@ -39,7 +39,7 @@ class _Told(NamedTuple):
     def took(self) -> bool:
         return self.event.type == "Took"
 
-    def surely_before(self, other: "_Told") -> bool:
+    def surely_before(self, other: "_Report") -> bool:
         """Whether what the other tells happened after this was told. It may be older than who tells it leads,
         unless nobody has led the group before."""
         led = other.led
@@ -50,15 +50,15 @@ class _Told(NamedTuple):
 class _Tenure(NamedTuple):
     """One group has owned a place from its first sign to its last; these may be the same."""
 
-    first: _Told
-    last: _Told
+    first: _Report
+    last: _Report
 
 
 class _Lives:
     """Tracks which node led each group, and when it last reported."""
 
     def __init__(self, events: Sequence[RunEvent]) -> None:
-        self._heard = {event.incarnation: event.wall_time for event in events}
+        self._last_event_at = {event.incarnation: event.wall_time for event in events}
         self._latest_life = {event.subject: event.incarnation for event in events}
         self._sampled: dict[str, list[str]] = {}
         """The times at which the directory's leader knew each node's load; it forgets within STALE
@@ -73,7 +73,7 @@ class _Lives:
             if event.type == "ShardLed":
                 self._led.setdefault(event.detail, []).append(event)
 
-    def would_have_told(self, group: int, taken: _Told) -> bool:
+    def would_have_reported(self, group: int, taken: _Report) -> bool:
         """Whether somebody led the group from before the move until after the places were taken, so that its
         `Gave` would have been heard."""
         at = taken.event.wall_time
@@ -85,7 +85,7 @@ class _Lives:
         return leader.wall_time < begun and self._lived_on(leader, at)
 
     def _lived_on(self, leader: RunEvent, at: str) -> bool:
-        if self._heard[leader.incarnation] > at:
+        if self._last_event_at[leader.incarnation] > at:
             return True
         later = sum(seen > at for seen in self._sampled.get(str(leader.subject), ()))
         return later > STALE and self._latest_life[leader.subject] == leader.incarnation
@@ -93,19 +93,19 @@ class _Lives:
 
 def single_owner(events: Sequence[RunEvent]) -> tuple[int, Finding | None]:
     """Two groups that owned one place at the same time."""
-    told, lives = _handovers(events), _Lives(events)
-    for group in _by_place(told):
+    reports, lives = _handovers(events), _Lives(events)
+    for group in _by_place(reports):
         odd = next((two for two in combinations(group, 2) if _at_odds(*two)), None)
         found = odd or _overlap(group) or _never_given(group, lives)
         if found is not None:
-            return len(told), (_said(*found), [each.event for each in found])
-    return len(told), None
+            return len(reports), (_describe(*found), [each.event for each in found])
+    return len(reports), None
 
 
-def _handovers(events: Sequence[RunEvent]) -> list[_Told]:
+def _handovers(events: Sequence[RunEvent]) -> list[_Report]:
     """Returns the handovers in time order, without duplicates."""
     leads: dict[tuple[str | None, str | None], RunEvent] = {}
-    told: dict[tuple[Any, ...], _Told] = {}
+    reports: dict[tuple[Any, ...], _Report] = {}
     for event in events:
         if event.type == "ShardLed":
             leads[event.subject, event.detail] = event
@@ -113,23 +113,23 @@ def _handovers(events: Sequence[RunEvent]) -> list[_Told]:
             handover = _decode(event.detail)
             led = leads.get((event.subject, f"group {handover.group}"))
             same = event.type, handover.move, handover.group, handover.places
-            if same not in told or event.wall_time < told[same].event.wall_time:
-                told[same] = _Told(event, handover, led)
-    return sorted(told.values(), key=lambda each: each.event.wall_time)
+            if same not in reports or event.wall_time < reports[same].event.wall_time:
+                reports[same] = _Report(event, handover, led)
+    return sorted(reports.values(), key=lambda each: each.event.wall_time)
 
 
 def _is_before(one: RunEvent, other: RunEvent) -> bool:
     return one.id < other.id and one.wall_time < other.wall_time
 
 
-def _by_place(told: Sequence[_Told]) -> Iterator[list[_Told]]:
+def _by_place(reports: Sequence[_Report]) -> Iterator[list[_Report]]:
     """Yields the reports about each key range, once for all ranges with the same reports."""
     places = [
         [
             (bytes.fromhex(start), END if end is None else bytes.fromhex(end))
             for start, end in each.handover.places
         ]
-        for each in told
+        for each in reports
     ]
     cuts = sorted({cut for own in places for place in own for cut in place})
     by_cut: list[list[int]] = [[] for _ in cuts]
@@ -138,10 +138,10 @@ def _by_place(told: Sequence[_Told]) -> Iterator[list[_Told]]:
             for cut in range(bisect_left(cuts, start), bisect_left(cuts, end)):
                 by_cut[cut].append(number)
     for numbers in dict.fromkeys(map(tuple, by_cut)):
-        yield [told[number] for number in numbers]
+        yield [reports[number] for number in numbers]
 
 
-def _at_odds(one: _Told, other: _Told) -> bool:
+def _at_odds(one: _Report, other: _Report) -> bool:
     """Two groups have taken what only one of them can get by a move, or the one before the other gave."""
     if one.handover.move != other.handover.move or one.handover.group == other.handover.group:
         return False
@@ -151,9 +151,9 @@ def _at_odds(one: _Told, other: _Told) -> bool:
     return took.took and not gave.took and took.surely_before(gave)
 
 
-def _overlap(told: Sequence[_Told]) -> tuple[_Told, _Told] | None:
+def _overlap(reports: Sequence[_Report]) -> tuple[_Report, _Report] | None:
     """Signs of two groups' ownership of which the one falls into the other's time."""
-    tenures = _tenures(told)
+    tenures = _tenures(reports)
     for one, other in combinations(tenures, 2):
         if one.first.handover.group != other.first.handover.group and (
             one.first.surely_before(other.last) and other.first.surely_before(one.last)
@@ -162,23 +162,23 @@ def _overlap(told: Sequence[_Told]) -> tuple[_Told, _Told] | None:
     return None
 
 
-def _never_given(told: Sequence[_Told], lives: _Lives) -> tuple[_Told, _Told] | None:
+def _never_given(reports: Sequence[_Report], lives: _Lives) -> tuple[_Report, _Report] | None:
     """Two groups of which the second took what the first still had."""
-    gave = {(each.handover.move, each.handover.group) for each in told if not each.took}
-    for owner, taken in pairwise(each for each in told if each.took):
+    gave = {(each.handover.move, each.handover.group) for each in reports if not each.took}
+    for owner, taken in pairwise(each for each in reports if each.took):
         group, move = owner.handover.group, taken.handover.move
         if (
             group != taken.handover.group
             and (move, group) not in gave
-            and lives.would_have_told(group, taken)
+            and lives.would_have_reported(group, taken)
         ):
             return owner, taken
     return None
 
 
-def _tenures(told: Sequence[_Told]) -> list[_Tenure]:
-    ended, under_way = list[_Tenure](), dict[int, _Told]()
-    for each in told:
+def _tenures(reports: Sequence[_Report]) -> list[_Tenure]:
+    ended, under_way = list[_Tenure](), dict[int, _Report]()
+    for each in reports:
         group = each.handover.group
         if each.took:
             before = under_way.pop(group, None)
@@ -190,7 +190,7 @@ def _tenures(told: Sequence[_Told]) -> list[_Tenure]:
     return [*ended, *(_Tenure(took, took) for took in under_way.values())]
 
 
-def _said(one: _Told, other: _Told) -> str:
+def _describe(one: _Report, other: _Report) -> str:
     groups = " and ".join(
         f"group {each.handover.group} (shard {each.handover.shard}, says {each.event.subject})"
         for each in (one, other)

@@ -12,20 +12,20 @@ from typing import Final, NamedTuple
 from faultlab.contract.run import MemberView, who_leads
 from faultlab.contract.sharding import ShardsStatus, StoreSettings
 from faultlab_operator.children.common import digest
-from faultlab_operator.children.ownership import is_going
+from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.children.peer_key import PeerKeys
-from faultlab_operator.children.status_types import Said
+from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 from faultlab_operator.services import Services
-from faultlab_operator.systems.sharding.admin_commands import tell_settings
+from faultlab_operator.systems.sharding.admin_commands import send_settings
 from faultlab_operator.systems.sharding.children import store_selector
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import node_names, number_of, store_settings
 
 log = logging.getLogger(__name__)
 
-TELL_AGAIN_S: Final = 60.0
+RESEND_S: Final = 60.0
 """Applied settings are sent again after this long, in case somebody else changed them."""
 SCALING_UP: Final = "ScalingUp"
 SCALING_DOWN: Final = "ScalingDown"
@@ -37,7 +37,7 @@ _FORBIDDEN: Final = 403
 class Outcome(NamedTuple):
     """The result of applying the settings, and the desired number of pods."""
 
-    settled: Said
+    settled: ConditionValue
     pods: int
 
 
@@ -68,7 +68,7 @@ class SettingsKeeper:
         wanted = store.spec.nodes
         if pods_now is None:
             return Outcome((False, "Starting", "the nodes do not exist yet"), wanted)
-        settled = await self._tell(key, store)
+        settled = await self._sync(key, store)
         known = 1 + max((number_of(node.name) for node in store.status.nodes), default=-1)
         pods = wanted if settled[0] else max(wanted, pods_now, known)
         grows = pods > pods_now
@@ -78,7 +78,7 @@ class SettingsKeeper:
             return Outcome((False, SCALING_UP, waits), pods_now)
         return Outcome(settled, pods)
 
-    async def _tell(self, key: Key, store: ShardedStore) -> Said:
+    async def _sync(self, key: Key, store: ShardedStore) -> ConditionValue:
         views, wanted = self._services.members.statuses(key), store.spec.nodes
         leader = directing(views)
         base = None if leader is None else self._services.members.admin_url(key, leader.member)
@@ -90,31 +90,31 @@ class SettingsKeeper:
         names = node_names(key.name, wanted)
         away = next((name for name in names if name not in known and not _answers(views, name)), None)
         settings = store_settings(store, wanted if away is None else number_of(away))
-        said = await self._say(key, store, leader.member, base, settings)
-        if said:
-            return False, _reason(leader, wanted), said
+        condition = await self._send(key, store, leader.member, base, settings)
+        if condition:
+            return False, _reason(leader, wanted), condition
         if away is not None:
             return False, SCALING_UP, f"{away} has to start before it gets shards"
         return True, "SettingsReached", f"the store has {wanted} nodes, and its settings are applied"
 
-    async def _say(
+    async def _send(
         self, key: Key, store: ShardedStore, leader: str, base: str, settings: StoreSettings
     ) -> str:
         """Tells the leader, unless it was reached lately; what is waited for, empty once it is reached."""
-        told, now = digest(store.metadata.uid, settings), self._services.clock.monotonic()
+        fingerprint, now = digest(store.metadata.uid, settings), self._services.clock.monotonic()
         reached, at = self._reached.get(key, ("", 0.0))
-        if reached == told and now - at < TELL_AGAIN_S:
+        if reached == fingerprint and now - at < RESEND_S:
             return ""
         self._reached.pop(key, None)
         try:
-            reply = await tell_settings(self._services.http, base, self._keys.proof(key), settings)
+            reply = await send_settings(self._services.http, base, self._keys.proof(key), settings)
         except (MemberRefused, MemberUnreachable) as error:
             if isinstance(error, MemberRefused) and error.status == _FORBIDDEN:
                 self._keys.expire(key)
             return str(error)
         if not reply.reached:
             return f"{leader} waits for {reply.waiting_for or 'the others'}"
-        self._reached[key] = told, now
+        self._reached[key] = fingerprint, now
         return ""
 
     async def _clear_volumes(self, key: Key, store: ShardedStore, count: int) -> bool:
@@ -131,7 +131,7 @@ class SettingsKeeper:
         left = [claim for claim in claims if number_of(claim["metadata"]["name"]) >= count]
         for claim in left:
             name, uid = claim["metadata"]["name"], claim["metadata"].get("uid")
-            if not is_going(claim) and await kube.delete(claim["kind"], key.namespace, name, uid=uid):
+            if not is_terminating(claim) and await kube.delete(claim["kind"], key.namespace, name, uid=uid):
                 log.info("%s: the volume %s of a removed node is deleted", key, name)
         if left:
             return False

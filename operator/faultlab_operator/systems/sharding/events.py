@@ -14,7 +14,7 @@ WAITING: Final = 32
 """The most events queued for one store; the oldest is dropped. How many are written is bounded again by who
 writes them."""
 
-WORTH_AN_EVENT: Final = {
+PUBLISHED_EVENTS: Final = {
     "LeaderElected": "Normal",
     "MoveDone": "Normal",
     "MoveCancelled": "Warning",
@@ -31,7 +31,7 @@ WORTH_AN_EVENT: Final = {
 """The node events that become Kubernetes Events. That a move has begun is in the status."""
 
 
-class StoreNews:
+class StoreEventPublisher:
     """Listens to the stores that it is told to watch, and has them looked at when there is something.
 
     What happened before the operator started is not told again, though nodes replay their events to whoever
@@ -49,7 +49,7 @@ class StoreNews:
         if key not in self._watched:
             self._waiting[key] = deque(maxlen=WAITING)
             self._watched[key] = self._services.members.subscribe(
-                key, lambda event: self._hear(key, event), replay=False
+                key, lambda event: self._on_event(key, event), replay=False
             )
 
     def forget(self, key: Key) -> None:
@@ -64,8 +64,8 @@ class StoreNews:
         while waiting:
             await self._services.announce(key, waiting.popleft(), uid=uid)
 
-    def _hear(self, key: Key, event: MemberEvent) -> None:
-        kind = WORTH_AN_EVENT.get(event.type)
+    def _on_event(self, key: Key, event: MemberEvent) -> None:
+        kind = PUBLISHED_EVENTS.get(event.type)
         if kind is None or parse_rfc3339(event.wall_time) < self._since:
             return
         self._waiting[key].append(

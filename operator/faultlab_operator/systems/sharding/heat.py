@@ -123,20 +123,20 @@ def first_cure_ns(events: Sequence[RunEvent]) -> int | None:
 
 def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
     """Builds the heat map from the nodes' events; None if no node reported any load."""
-    told = [
+    samples = [
         (event.time_ns, _decode(event.detail))
         for event in events
         if event.type == "LoadSeen" and event.detail and event.time_ns is not None and event.time_ns > 0
     ]
-    if not told:
+    if not samples:
         return None
-    told.sort(key=lambda each: each[0])
+    samples.sort(key=lambda each: each[0])
     # Pictures come a little early or late: each is to lie in the middle of what is its own.
-    first_ns = told[0][0] - NS_PER_S // 2
-    seconds = (told[-1][0] - first_ns) // NS_PER_S + 1
+    first_ns = samples[0][0] - NS_PER_S // 2
+    seconds = (samples[-1][0] - first_ns) // NS_PER_S + 1
     column_ns = -(-seconds // MAX_COLUMNS) * NS_PER_S
-    ends = range(first_ns + column_ns, told[-1][0] + column_ns, column_ns)
-    columns = [_told_in(told, end_ns - column_ns, end_ns) for end_ns in ends]
+    ends = range(first_ns + column_ns, samples[-1][0] + column_ns, column_ns)
+    columns = [_samples_in(samples, end_ns - column_ns, end_ns) for end_ns in ends]
     nodes = _rows(NODES, [[each.nodes for each in column] for column in columns])
     shards = _rows("shards", [[each.shards for each in column] for column in columns])
     rows = (*nodes, *_hottest(shards))
@@ -151,13 +151,15 @@ def heat_map(events: Sequence[RunEvent]) -> HeatMap | None:
     )
 
 
-def _told_in(told: Sequence[tuple[int, LoadPicture]], after_ns: int, until_ns: int) -> list[LoadPicture]:
+def _samples_in(
+    samples: Sequence[tuple[int, LoadPicture]], after_ns: int, until_ns: int
+) -> list[LoadPicture]:
     """Returns the samples that fall into one column. Where just none was told in it, the next one is as good,
     if it is not late."""
-    begin, end = (bisect_right(told, moment, key=lambda each: each[0]) for moment in (after_ns, until_ns))
-    if begin == end and end < len(told) and told[end][0] <= until_ns + NS_PER_S // 2:
+    begin, end = (bisect_right(samples, moment, key=lambda each: each[0]) for moment in (after_ns, until_ns))
+    if begin == end and end < len(samples) and samples[end][0] <= until_ns + NS_PER_S // 2:
         end += 1
-    return [picture for _, picture in told[begin:end]]
+    return [picture for _, picture in samples[begin:end]]
 
 
 def _rows(group: str, columns: Sequence[Sequence[Mapping[str, float]]]) -> list[HeatRow]:
@@ -204,17 +206,17 @@ def _marks(events: Sequence[RunEvent], names: Sequence[str], shown: set[str]) ->
     )
     marks = []
     for event in telling[:MAX_MARKS]:
-        said = in_words(event)
+        text = in_words(event)
         about = next(
-            (name for name in names if re.search(rf"(?<![\w-]){re.escape(name)}(?![\w-])", said)), None
+            (name for name in names if re.search(rf"(?<![\w-]){re.escape(name)}(?![\w-])", text)), None
         )
-        marks.append(HeatMark(event.time_ns or 0, said, about if about in shown else None))
+        marks.append(HeatMark(event.time_ns or 0, text, about if about in shown else None))
     return tuple(sorted(marks, key=lambda mark: mark.time_ns))
 
 
 def in_words(event: RunEvent) -> str:
     """Describes the event without its reporter, which is always the directory's leader."""
-    said = event.message.removeprefix(f"{event.subject} ")
-    said = said.removeprefix("decides: ").removeprefix("says that ")
-    is_name = "-" in said.partition(" ")[0]
-    return said if is_name else said[:1].upper() + said[1:]
+    text = event.message.removeprefix(f"{event.subject} ")
+    text = text.removeprefix("decides: ").removeprefix("says that ")
+    is_name = "-" in text.partition(" ")[0]
+    return text if is_name else text[:1].upper() + text[1:]

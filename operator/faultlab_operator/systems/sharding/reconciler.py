@@ -8,9 +8,9 @@ from pydantic import ValidationError
 
 from faultlab.contract.sharding import ShardsStatus
 from faultlab_operator.children.apply import ChildrenKeeper, follow_pods
-from faultlab_operator.children.ownership import controller_uid, is_going, volumes_are_going
+from faultlab_operator.children.ownership import controller_uid, is_terminating, volumes_are_terminating
 from faultlab_operator.children.peer_key import PeerKeys
-from faultlab_operator.children.status_types import Said
+from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.core import Key
 from faultlab_operator.errors import BadSpec, Refused, SecretUnusable
@@ -18,14 +18,14 @@ from faultlab_operator.kube.conditions import condition_is
 from faultlab_operator.services import Services
 from faultlab_operator.systems.sharding.children import store_children, store_labels, store_selector
 from faultlab_operator.systems.sharding.directory_sync import SettingsKeeper, directing
-from faultlab_operator.systems.sharding.events import StoreNews
+from faultlab_operator.systems.sharding.events import StoreEventPublisher
 from faultlab_operator.systems.sharding.resource import ShardedStore
 from faultlab_operator.systems.sharding.settings import directory_of, node_names
 from faultlab_operator.systems.sharding.status import store_status
 
 UNSETTLED_S: Final = 0.5
 """Until the next look while something is to be awaited; changes wake sooner."""
-LOOK_S: Final = 2.0
+POLL_INTERVAL_S: Final = 2.0
 """Between looks at the loads, of which no change tells."""
 
 
@@ -36,7 +36,7 @@ class ShardedStoreReconciler:
         self._services = services
         self._keys = PeerKeys(services.kube, services.clock)
         self._settings = SettingsKeeper(services, self._keys)
-        self._news = StoreNews(services)
+        self._events = StoreEventPublisher(services)
         self._children = ChildrenKeeper(services)
 
     async def run(self) -> None:
@@ -46,7 +46,7 @@ class ShardedStoreReconciler:
     async def reconcile(self, key: Key) -> float | None:
         """Reconciles one resource; returns the seconds until the next pass, or None to wait for a change."""
         obj = self._services.cache.get(*key)
-        if obj is None or is_going(obj):
+        if obj is None or is_terminating(obj):
             self._forget(key)
             return None
         try:
@@ -55,36 +55,36 @@ class ShardedStoreReconciler:
             raise BadSpec(f"{key}: {model_problem(error)}") from error
         there = self._services.cache.get("StatefulSet", key.namespace, key.name)
         pods_now = None if there is None else int(there["spec"].get("replicas", 1))
-        said = await self._in_the_way(key, store, there)
-        if said is not None:
-            return await self._say(key, store, said, pods_now or 0)
+        condition = await self._in_the_way(key, store, there)
+        if condition is not None:
+            return await self._write_status(key, store, condition, pods_now or 0)
         await self._note_directory(key, store, pods_now)
-        said, pods = await self._settings.settle(key, store, pods_now)
+        condition, pods = await self._settings.settle(key, store, pods_now)
         try:
             children = store_children(store, self._services.settings.image, pods, store.status.directory)
             await self._children.apply(key, str(store.metadata.uid), children)
         except Refused as error:
-            said = False, "ChildRefused", f"the API server refused a child: {error}"
-            return await self._say(key, store, said, pods_now or 0)
+            condition = False, "ChildRefused", f"the API server refused a child: {error}"
+            return await self._write_status(key, store, condition, pods_now or 0)
         self._follow(key, store, pods)
-        await self._news.post(key, store.metadata.uid)
-        return await self._say(key, store, said, pods)
+        await self._events.post(key, store.metadata.uid)
+        return await self._write_status(key, store, condition, pods)
 
     def _forget(self, key: Key) -> None:
         self._children.forget(key)
         self._keys.forget(key)
         self._settings.forget(key)
-        self._news.forget(key)
+        self._events.forget(key)
         self._services.members.forget(key)
 
     async def _in_the_way(
         self, key: Key, store: ShardedStore, there: Mapping[str, Any] | None
-    ) -> Said | None:
+    ) -> ConditionValue | None:
         """Returns the condition that blocks creating the children, if there is one."""
         uid = store.metadata.uid
         if there is not None and controller_uid(there) != uid:
             return False, "WaitingForPredecessor", f"another StatefulSet {key.name} has to go first"
-        if there is None and await volumes_are_going(
+        if there is None and await volumes_are_terminating(
             self._services.kube, key.namespace, store_selector(store)
         ):
             return False, "WaitingForPredecessor", f"volumes of an earlier {key.name} have to go first"
@@ -105,13 +105,13 @@ class ShardedStoreReconciler:
     def _follow(self, key: Key, store: ShardedStore, pods: int) -> None:
         found = self._services.cache.list("Pod", key.namespace, store_selector(store))
         follow_pods(self._services, key, node_names(key.name, pods), found, ShardsStatus)
-        self._news.watch(key)
+        self._events.watch(key)
 
-    async def _say(self, key: Key, store: ShardedStore, settled: Said, pods: int) -> float:
+    async def _write_status(self, key: Key, store: ShardedStore, settled: ConditionValue, pods: int) -> float:
         """Writes the status, and says when to look again."""
         views = self._services.members.statuses(key)
         found = self._services.cache.list("Pod", key.namespace, store_selector(store))
         now = self._services.clock.now()
         status = store_status(store, views, directing(views), settled, found, pods, now)
         await self._services.kube.patch_status(*key, status.wire(), uid=store.metadata.uid)
-        return LOOK_S if condition_is(status.conditions, "Ready") else UNSETTLED_S
+        return POLL_INTERVAL_S if condition_is(status.conditions, "Ready") else UNSETTLED_S

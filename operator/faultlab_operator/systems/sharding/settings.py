@@ -13,7 +13,7 @@ from faultlab_operator.systems.sharding.spec import (
     ShardedStoreSpec,
 )
 
-KEEP_THE_MAP: Final = 3
+DIRECTORY_REPLICAS: Final = 3
 """The number of directory replicas; a store that begins with fewer nodes has one."""
 
 
@@ -29,8 +29,8 @@ def number_of(node: str) -> int:
 
 def directory_of(names: Collection[str]) -> tuple[str, ...]:
     """Picks the directory's members for a store that begins with these nodes."""
-    first = tuple(names)[:KEEP_THE_MAP]
-    return first if len(first) == KEEP_THE_MAP else first[:1]
+    first = tuple(names)[:DIRECTORY_REPLICAS]
+    return first if len(first) == DIRECTORY_REPLICAS else first[:1]
 
 
 def node_addresses(store: ShardedStore, nodes: int | None = None) -> tuple[PeerAddress, ...]:

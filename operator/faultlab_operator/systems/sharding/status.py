@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from faultlab.contract.run import MemberView
 from faultlab.contract.sharding import ShardsStatus
-from faultlab_operator.children.status_types import Said
+from faultlab_operator.children.status_types import ConditionValue
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.systems.raft.rollout import pod_trouble
 from faultlab_operator.systems.sharding.children import store_selector
@@ -35,7 +35,7 @@ def store_status(
     store: ShardedStore,
     views: Mapping[str, MemberView],
     leader: ShardsStatus | None,
-    settled: Said,
+    settled: ConditionValue,
     pods: Sequence[Mapping[str, Any]],
     wanted_pods: int,
     now: datetime,
@@ -46,8 +46,8 @@ def store_status(
     wanted = node_names(metadata.name, store.spec.nodes)
     serve = _serve(wanted, views, leader, pods)
     conditions = before.conditions
-    for kind, said in (("Ready", settled if serve[0] and not settled[0] else serve), (SETTLED, settled)):
-        conditions = set_condition(conditions, kind, *said, generation=metadata.generation, now=now)
+    for kind, condition in (("Ready", settled if serve[0] and not settled[0] else serve), (SETTLED, settled)):
+        conditions = set_condition(conditions, kind, *condition, generation=metadata.generation, now=now)
     ready = sum(_is_ready(views, name) for name in wanted)
     status = before.model_copy(
         update={
@@ -73,7 +73,7 @@ def _serve(
     views: Mapping[str, MemberView],
     leader: ShardsStatus | None,
     pods: Sequence[Mapping[str, Any]],
-) -> Said:
+) -> ConditionValue:
     waiting = [name for name in wanted if not _is_ready(views, name)]
     if waiting:
         troubles = {pod["metadata"]["name"]: pod_trouble(pod) for pod in pods}

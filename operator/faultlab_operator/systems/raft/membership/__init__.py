@@ -6,6 +6,11 @@ from the API server and from what the members answer: an operator that dies half
 """
 
 from faultlab_operator.systems.raft.membership.keeper import MembershipKeeper
-from faultlab_operator.systems.raft.membership.words import SETTLED, Outcome, membership_news, membership_said
+from faultlab_operator.systems.raft.membership.words import (
+    SETTLED,
+    Outcome,
+    membership_condition,
+    membership_events,
+)
 
-__all__ = ["SETTLED", "MembershipKeeper", "Outcome", "membership_news", "membership_said"]
+__all__ = ["SETTLED", "MembershipKeeper", "Outcome", "membership_condition", "membership_events"]

@@ -69,7 +69,7 @@ class MembershipKeeper:
         waiting_for = ""
         order = request(cluster, configuration, refusal)
         if leader is not None and order is not None:
-            reply, waiting_for = await self._tell(key, cluster, leader, order)
+            reply, waiting_for = await self._send(key, cluster, leader, order)
             if reply is not None and reply.committed:
                 configuration = reply.configuration
         shrink = is_confirmed(views, wanted_names(cluster))
@@ -102,7 +102,7 @@ class MembershipKeeper:
         await self._services.kube.patch("Pod", key.namespace, refusal.name, patch)
         log.info("%s: %s must not run as %s any more and is replaced", key, refusal.name, refusal.id)
 
-    async def _tell(
+    async def _send(
         self, key: Key, cluster: RaftCluster, leader: RaftStatus, order: MembershipRequest
     ) -> tuple[MembershipReply | None, str]:
         """Sends the request to the leader; returns its reply, if any, and what is still awaited."""
@@ -146,7 +146,7 @@ class MembershipKeeper:
         self._cleared[key] = done
 
 
-def _refused(told: str, error: MemberRefused) -> str:
-    if error.leader == told:
-        return f"{told} must hand over first and has no successor yet"
-    return f"{error.leader} has taken over from {told}" if error.leader else str(error)
+def _refused(command: str, error: MemberRefused) -> str:
+    if error.leader == command:
+        return f"{command} must hand over first and has no successor yet"
+    return f"{error.leader} has taken over from {command}" if error.leader else str(error)

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from faultlab.contract.member import EXIT_DATA, ConfigurationStatus
 from faultlab.contract.run import MemberView
-from faultlab_operator.children.ownership import is_going
+from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.systems.raft.membership.configuration import following, ids, names
 
 REFUSED_AS: Final = "faultlab.dev/refused-as"
@@ -45,7 +45,7 @@ class Refusal:
 
 def is_refused(pod: Object) -> bool:
     """Whether the member's process has ended for want of its data, and does not run again already."""
-    return _ended(pod) is not None and not _runs(pod) and not is_going(pod)
+    return _ended(pod) is not None and not _runs(pod) and not is_terminating(pod)
 
 
 def refused_as(pod: Object) -> str | None:
@@ -117,7 +117,7 @@ def _blocked(first: Refusal, configuration: ConfigurationStatus, views: Mapping[
 def _is_without_data(pod: Object, views: Mapping[str, MemberView]) -> bool:
     """Whether the member was refused and has not been heard since: nodes start it again and again, and what
     is said of it does not change with each attempt."""
-    if _ended(pod) is None or is_going(pod):
+    if _ended(pod) is None or is_terminating(pod):
         return False
     view = views.get(pod["metadata"]["name"])
     return not _runs(pod) or view is None or not view.reachable

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from faultlab.contract.member import ConfigurationStatus, RaftStatus
-from faultlab_operator.children.status_types import Announcement, Said
+from faultlab_operator.children.status_types import Announcement, ConditionValue
 from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.raft.children import Membership
 from faultlab_operator.systems.raft.membership.configuration import is_exactly, names
@@ -43,7 +43,7 @@ class Outcome:
     """The reason why the leader waits or could not be reached; empty if it has nothing to do."""
 
 
-def membership_said(cluster: RaftCluster, outcome: Outcome) -> Said:
+def membership_condition(cluster: RaftCluster, outcome: Outcome) -> ConditionValue:
     """The condition `MembershipSettled`."""
     configuration, wanted = outcome.configuration, wanted_names(cluster)
     if configuration is None:
@@ -59,15 +59,15 @@ def membership_said(cluster: RaftCluster, outcome: Outcome) -> Said:
         first = f"the first {founders(cluster)} must all have been ready once"
         return False, STARTING, f"{len(wanted)} members are wanted: before others join {first}"
     reason = _reason(cluster, configuration)
-    said = [*_learning(configuration, outcome.leader), *_going(configuration, wanted)]
+    clauses = [*_learning(configuration, outcome.leader), *_going(configuration, wanted)]
     if outcome.leader is None:
-        said.append("no leader has a majority: the members stay as they are until one has")
+        clauses.append("no leader has a majority: the members stay as they are until one has")
     elif outcome.waiting_for:
-        said.append(outcome.waiting_for)
-    return False, reason, "; ".join(said) or f"{', '.join(sorted(set(wanted)))} are to decide"
+        clauses.append(outcome.waiting_for)
+    return False, reason, "; ".join(clauses) or f"{', '.join(sorted(set(wanted)))} are to decide"
 
 
-def membership_news(before: RaftClusterStatus, after: RaftClusterStatus) -> list[Announcement]:
+def membership_events(before: RaftClusterStatus, after: RaftClusterStatus) -> list[Announcement]:
     """Returns the Events for a membership change. What a first leader says is no news."""
     was, now = _condition(before), _condition(after)
     if was is None or now is None or before.configuration is None or after.configuration is None:
@@ -96,13 +96,13 @@ def _change(before: RaftClusterStatus, after: RaftClusterStatus) -> str:
     return "; ".join(words)
 
 
-def _refused(refusal: Refusal, outcome: Outcome) -> Said:
+def _refused(refusal: Refusal, outcome: Outcome) -> ConditionValue:
     why = f" ({refusal.why})" if refusal.why else ""
     if refusal.blocked:
-        said = [f"{refusal.name} must be replaced{why}, but not now: {refusal.blocked}"]
+        clauses = [f"{refusal.name} must be replaced{why}, but not now: {refusal.blocked}"]
         if outcome.configuration is not None:
-            said += _learning(outcome.configuration, outcome.leader)
-        return False, REPLACING if refusal.queued else BLOCKED, "; ".join(said)
+            clauses += _learning(outcome.configuration, outcome.leader)
+        return False, REPLACING if refusal.queued else BLOCKED, "; ".join(clauses)
     waits = f"; {outcome.waiting_for}" if outcome.waiting_for else ""
     return (
         False,
@@ -122,15 +122,15 @@ def _reason(cluster: RaftCluster, configuration: ConfigurationStatus) -> str:
 
 
 def _learning(configuration: ConfigurationStatus, leader: RaftStatus | None) -> list[str]:
-    said = []
+    clauses = []
     for member in configuration.learners:
         progress = leader.peers.get(member.name) if leader is not None else None
         has = ""
         if progress is not None and leader is not None:
             has = f", {progress.match_index:,} of {leader.commit_index:,} entries"
         called = member.name if member.id == member.name else f"{member.name} (as {member.id})"
-        said.append(f"{called} has joined as a learner{has}")
-    return said
+        clauses.append(f"{called} has joined as a learner{has}")
+    return clauses
 
 
 def _going(configuration: ConfigurationStatus, wanted: Iterable[str]) -> list[str]:
