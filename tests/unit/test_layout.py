@@ -1,12 +1,17 @@
 """Promises that the layout of the repository makes."""
 
 import ast
+import graphlib
 import re
 import subprocess
 import sys
 import tomllib
+from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
+
+import grimp
+import pytest
 
 import faultlab
 from faultlab.systems import HOSTED
@@ -49,6 +54,25 @@ def test_modules_stay_within_a_readers_grasp() -> None:
     ]
     long = {str(p.relative_to(ROOT)): n for p in sources if (n := p.read_text().count("\n")) > 500}
     assert not long
+
+
+def test_no_modules_import_each_other_in_a_cycle() -> None:
+    """Late imports and those for type checking count too."""
+    packages = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["root_packages"]
+    graph = grimp.build_graph(*packages, cache_dir=None)
+    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
+    try:
+        graphlib.TopologicalSorter(imports).prepare()
+    except graphlib.CycleError as cycle:
+        pytest.fail(" imports ".join(reversed(cycle.args[1])))
+
+
+def test_no_folder_of_source_holds_more_than_twenty_modules() -> None:
+    sources = [
+        p for top in ("operator", "workloads", "chaos", "embedded") for p in (ROOT / top).rglob("*.py")
+    ]
+    folders = Counter(path.parent for path in (*sources, *(ROOT / "web" / "src").rglob("*.ts")))
+    assert {str(folder.relative_to(ROOT)): count for folder, count in folders.items() if count > 20} == {}
 
 
 def test_the_operators_general_rooms_know_no_system() -> None:
