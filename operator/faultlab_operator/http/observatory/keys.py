@@ -66,7 +66,7 @@ async def answer_of(http: aiohttp.ClientSession, speaks: str, at: Where, request
     except TimeoutError:
         found = Answer(error=f"no answer within {PATIENCE_S:.0f} s: {sent}")
     except ConnectionRefusedError:
-        found = Answer(error="nobody is there: nothing was asked")
+        found = Answer(error="connection refused; nothing was sent")
     except (OSError, Unanswered, aiohttp.ClientError) as error:
         found = Answer(error=f"no answer ({error or type(error).__name__}): {sent}")
     took_ms = round((time.monotonic() - began) * 1000, 1)
