@@ -66,7 +66,7 @@ def test_a_replica_serves_reads_only_on_a_connection_that_asked_for_it(world):
     assert client.ask("READWRITE", "GET k") == [b"OK", "MOVED"]
 
 
-@pytest.mark.parametrize("doors", ["doors", "redirecting_endpoints"])
+@pytest.mark.parametrize("endpoints", ["endpoints", "redirecting_endpoints"])
 @pytest.mark.parametrize(("end", "reply"), [("EXEC", "EXECABORT"), ("DISCARD", b"OK")])
 def test_a_refused_transaction_has_not_happened(world, endpoints, end, reply):
     client = Client(world, getattr(world, endpoints)[leader_of(world, b"stock")])
