@@ -82,7 +82,7 @@ def comparable(line, reply, modern):
 
 def ask_shards(sent):
     world = World(nodes=2, shards=3)
-    client = Client(world, world.doors["n0"])
+    client = Client(world, world.endpoints["n0"])
     client.connection.data_received(sent + b"PING\n")
     world.wait(lambda: client.port.turn() or client.socket.out.endswith(b"+PONG\r\n"), 60)
     return bytes(client.socket.out)
