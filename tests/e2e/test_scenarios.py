@@ -61,7 +61,7 @@ SHOWS: dict[str, Callable[[dict[str, Any]], None]] = {
 
 def _marks(name: str) -> list[pytest.MarkDecorator]:
     if name not in OF_A_FAMILY:
-        return [pytest.mark.soak]
+        return [pytest.mark.soak, pytest.mark.timeout(240)]  # lock-contention takes about two minutes.
     return [pytest.mark.smoke] if name in OF_A_SYSTEM else []
 
 
