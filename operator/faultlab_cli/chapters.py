@@ -12,7 +12,7 @@ CHAPTERS: Final[Mapping[str, str]] = {
     "Data Partitioning & Replication": "quorum-* node-* celebrity-* moving-hot-spot sequential-ids zipf "
     "slow-node directory-fails-over partition-during-a-move redis-sentinel-* postgres-* multi-leader-* "
     "redis-cluster-* valkey-*",
-    "Clocks & Ordering": "raft-clock-* quorum-last-writer-wins quorum-vector-clocks",
+    "Clocks & Ordering": "timestamps-* raft-clock-* quorum-last-writer-wins quorum-vector-clocks",
     "Failure Modes": "nemesis-* raft-slow-* raft-lossy-network raft-fsync-fails raft-leader-disk-full "
     "raft-leader-paused raft-leader-starved redis-power-failure rolling-kills zone-goes-dark "
     "byzantine-* raft-leader-lies",

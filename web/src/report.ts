@@ -2,8 +2,9 @@
 
 import "./style.css";
 import "./report.css";
+import { HINT, showOrder } from "./views/causality.ts";
 import { pair } from "./views/compare.ts";
-import type { Change, Proof } from "./model/contract.ts";
+import type { Change, Mark, Proof, Stamp } from "./model/contract.ts";
 import { el, set } from "./ui/dom.ts";
 import { showHeat } from "./views/heat.ts";
 import { ended } from "./timeline/lanes.ts";
@@ -84,6 +85,22 @@ function filter(boxes: NodeListOf<HTMLInputElement>): void {
   }
 }
 
+/** Makes the rows of the list of events clickable, if they have logical clocks. */
+function order(rows: NodeListOf<HTMLTableRowElement>): void {
+  const marks = [...rows].map((row): Mark => {
+    const [time, , type, words] = row.cells;
+    const message = words?.textContent ?? "";
+    const mark: Mark = {
+      type: "mark", atMs: Number(time?.textContent) * 1000, event: type?.textContent ?? "", message,
+      of: row.dataset.system ?? "", clocks: JSON.parse(row.dataset.clocks ?? "") as Stamp,
+    };
+    const click = (): void => showOrder(mark, () => marks, (ms) => `${(ms / 1000).toFixed(3)} s`);
+    words?.replaceChildren(el("button", { type: "button", class: "event", "aria-haspopup": "dialog", click }, message));
+    return mark;
+  });
+  rows[0]?.closest("details")?.before(el("p", { class: "hint" }, HINT));
+}
+
 function copy(button: HTMLButtonElement): void {
   const text = button.parentElement?.querySelector("pre");
   if (!text) return;
@@ -101,6 +118,7 @@ const failed = (error: unknown): void => console.warn("The replay cannot be show
 for (const place of document.querySelectorAll<HTMLElement>("[data-replay]")) show(place).catch(failed);
 for (const place of document.querySelectorAll<HTMLElement>("[data-compare]")) compare(place).catch(failed);
 filter(document.querySelectorAll(".filters input"));
+order(document.querySelectorAll("tr[data-clocks]"));
 document.querySelectorAll<HTMLButtonElement>("button.copy").forEach(copy);
 // Paper cannot be opened later.
 addEventListener("beforeprint", () => document.querySelectorAll("details.paper").forEach((one) => one.setAttribute("open", "")));

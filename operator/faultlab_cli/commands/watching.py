@@ -1,9 +1,12 @@
 """`faultlab top` and `events`: the lab while it runs."""
 
+from enum import StrEnum
+from pathlib import Path
 from typing import Annotated
 
 import typer
 
+from faultlab_cli.errors import CliError
 from faultlab_cli.options import (
     DEFAULT_LAB_NAMESPACE,
     Context,
@@ -18,6 +21,15 @@ from faultlab_cli.terminal.documents import Output
 OnlyNamespace = Annotated[
     str | None, typer.Option("--namespace", "-n", help="Show only this namespace (default: all).")
 ]
+
+
+class EventsOutput(StrEnum):
+    """The values of `faultlab events --output`."""
+
+    table = "table"
+    json = "json"
+    yaml = "yaml"
+    shiviz = "shiviz"
 
 
 def top(
@@ -65,26 +77,53 @@ def events(
     ] = "10m",
     namespace: OnlyNamespace = None,
     output: Annotated[
-        Output, output_option("each event as a `mark` of the operator's stream; json prints one per line")
-    ] = Output.table,
+        EventsOutput,
+        output_option(
+            "each event as a `mark` of the operator's stream; json prints one per line. shiviz prints a file "
+            "for ShiViz, with the events of systems that have logicalClocks: true"
+        ),
+    ] = EventsOutput.table,
+    run: Annotated[
+        Path | None,
+        typer.Option(
+            "--run",
+            metavar="FOLDER",
+            help="Print all events of a finished run, from the folder with its files.",
+        ),
+    ] = None,
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
     """Print the events of members, faults and scenarios in order of time."""
+    if follow and run is not None:
+        raise CliError("--run prints a finished run: leave --follow out")
+    if follow and output is EventsOutput.shiviz:
+        raise CliError("ShiViz opens a finished file: leave --follow out")
     from faultlab_cli.cluster.contexts import existing
     from faultlab_cli.cluster.operator_pod import OperatorPod
     from faultlab_cli.terminal.console import PipedConsole
-
-    operator = OperatorPod(existing(world, kubeconfig, context), lab_namespace)
-    operator.await_ready(lambda text: typer.echo(text, err=True))
     from faultlab_cli.watching import events as event_log
+    from faultlab_cli.watching.shiviz import shiviz_log
+
+    def operator() -> OperatorPod:
+        pod = OperatorPod(existing(world, kubeconfig, context), lab_namespace)
+        pod.await_ready(lambda text: typer.echo(text, err=True))
+        return pod
 
     back_s = event_log.seconds_back(since)
-    lines = event_log.printer(PipedConsole(), namespaces=namespace is None)
-    show = lines if output is Output.table else event_log.documents(output)
-    if follow:
-        event_log.following(operator, back_s, namespace, show, event_log.print_trouble)
+    marks = None if run is None else event_log.of_run(run, namespace)
+    if output is EventsOutput.shiviz:
+        marks = event_log.with_clocks(operator(), back_s, namespace) if marks is None else marks
+        typer.echo(shiviz_log(marks), nl=False)
+        return
+    lines = event_log.printer(PipedConsole(), namespaces=namespace is None and run is None)
+    show = lines if output is EventsOutput.table else event_log.documents(Output(output))
+    if marks is not None:
+        for mark in marks:
+            show(mark)
+    elif follow:
+        event_log.following(operator(), back_s, namespace, show, event_log.print_trouble)
     else:
-        event_log.past(operator, back_s, namespace, show)
+        event_log.past(operator(), back_s, namespace, show)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from datetime import datetime
 from itertools import count
 from math import ceil
+from pathlib import Path
 from typing import Final
 
 import msgspec
@@ -20,7 +21,7 @@ from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.documents import Output, to_yaml
 from faultlab_cli.terminal.escaping import escape_json, single_line
 from faultlab_cli.watching.stream import KEPT_S, Connection, Feed, follow, until_now
-from faultlab_cli.watching.words import MarkExtractor
+from faultlab_cli.watching.words import MarkExtractor, namespace_of
 
 HOLD_S: Final = 0.4
 """The delay of each line when following: what several tell of one moment comes out of order."""
@@ -37,6 +38,34 @@ def past(operator: OperatorPod, back_s: int, namespace: str | None, show: Show) 
         marks += extractor.new_marks(change)
     for mark in sorted(marks, key=lambda each: each.at_ms):
         show(mark)
+
+
+def with_clocks(operator: OperatorPod, back_s: int, namespace: str | None) -> list[Mark]:
+    """Returns the events since then that carry logical clocks, including a member's repeats."""
+    changes = list(until_now(Feed(follow(operator, back_s)), back_s))
+    return [
+        each
+        for each in changes
+        if isinstance(each, Mark)
+        and each.clocks is not None
+        and each.at_ms >= changes[0].at_ms
+        and namespace in (None, namespace_of(each.of or ""))
+    ]
+
+
+def of_run(folder: Path, namespace: str | None) -> list[Mark]:
+    """Returns a finished run's events in the order of time; raises CliError if the folder is not a run's."""
+    # These bring pydantic along.
+    from faultlab_operator.replay.playback import Recorded, marks_of
+    from faultlab_operator.runs.errors import RecordError
+
+    try:
+        run = Recorded(folder)
+    except (RecordError, OSError) as error:
+        raise CliError(f"--run {folder}: {error}") from error
+    own = run.record.namespace
+    marks = [msgspec.structs.replace(mark, namespace=own) for mark in marks_of(run, everything=True)]
+    return sorted(marks, key=lambda mark: mark.at_ms) if namespace in (None, own) else []
 
 
 def following(

@@ -123,6 +123,7 @@ def group_children(group: Group, plan: Plan, default_image: str) -> list[Object]
         break_rule=plan.break_rule,
         settings=dict(plan.settings) or msgspec.UNSET,
         member_rules=rules or msgspec.UNSET,
+        logical_clocks=group.spec.logical_clocks or msgspec.UNSET,
     )
     evictable, protected = 1, selector
     if plan.needs is not None:

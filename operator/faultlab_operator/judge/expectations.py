@@ -16,6 +16,7 @@ from faultlab.contract.run import CheckRecord, RunEvent
 from faultlab_operator.common.formatting import in_term
 from faultlab_operator.common.times import wall_ns
 from faultlab_operator.judge.availability import Measure
+from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD
 from faultlab_operator.judge.durability import DurabilityChecks
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.invariants import INVARIANTS, InvariantResult, SystemMeasurement
@@ -55,6 +56,8 @@ class Findings:
     """Checks one of `CONSISTENCY_MODELS`, by name."""
     figure: Callable[[Mapping[str, Any]], CheckRecord]
     """Checks an expectation on one of `FIGURES` or `STEADY`."""
+    wall_clock_order: Callable[[], CheckRecord]
+    """Compares the timestamps of members' events with their vector clocks."""
 
 
 class Check(NamedTuple):
@@ -339,6 +342,11 @@ CHECKS: Mapping[str, Check] = {
         name: Check(model.question, partial(_consistent, name), safety=True, anomaly=f"{name}Violated")
         for name, model in CONSISTENCY_MODELS.items()
     },
+    WALL_CLOCK_ORDER: Check(
+        "Do the members' timestamps put every event after those that happened before it?",
+        lambda _, findings: findings.wall_clock_order(),
+        anomaly=WALL_CLOCKS_MISLEAD,
+    ),
     **own_checks(),
     **{name: Check(figure.meaning, _figure) for name, figure in FIGURES.items()},
     **{name: Check(check.meaning, _figure, anomaly=check.anomaly) for name, check in STEADY.items()},

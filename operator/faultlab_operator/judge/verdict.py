@@ -19,12 +19,13 @@ from faultlab.history.table import (
 )
 from faultlab.history.totals import totals
 from faultlab_operator.common.times import format_time, wall_ns
+from faultlab_operator.judge.causality.check import EventOrders
 from faultlab_operator.judge.consistency import run_consistency_check
 from faultlab_operator.judge.durability import DurabilityChecks
 from faultlab_operator.judge.expectations import Findings, check_expectations, is_proof
 from faultlab_operator.judge.figures.bounds import FigureChecks
 from faultlab_operator.judge.gaps import first_gap_ns
-from faultlab_operator.judge.invariants import accounts, check_invariants, numbers
+from faultlab_operator.judge.invariants import accounts, check_invariants, numbers, system_runs
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.load_calibration import calibration_notes
@@ -70,6 +71,7 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
         run.history, record.weak_reads, checker, deadline, first_gap_ns(record, run.history)
     )
     figures, steady_state = FigureChecks(run), SteadyState(run, windows, changes)
+    orders = EventOrders(lambda: [own for _, _, own in system_runs(run, windows)])
     findings = Findings(
         history=history,
         durability=durability,
@@ -82,6 +84,7 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
         figure=lambda entry: (steady_state if steady_state.handles(entry) else figures).check(entry),
         own_check=partial(run_system_check, run, windows, history.gap_ns),
         consistency=partial(run_consistency_check, run, deadline, history.gap_ns),
+        wall_clock_order=orders.check,
     )
     checks = check_expectations(record.spec.get("expect") or (), findings)
     invalidity = invalidity_reasons(record, run.operations, windows, changes, at_leaders=bool(own_elections))
@@ -96,7 +99,7 @@ def judge(run: RecordedRun, checker: Checker, deadline: float) -> VerdictDocumen
         if record.has_load and not record.of_requests
         else ()
     )
-    all_accounts = [figures.account(), *by_system.values()]
+    all_accounts = [figures.account(), *by_system.values(), *orders.accounts]
     service = ServiceAccount(record, steady_state, run.events) if record.of_requests else None
     story = service.story() if service else narrate(run, lasting, durability.losses(), all_accounts)
     tables = [*(service.tables() if service else ()), *(t for each in all_accounts for t in each.tables)]

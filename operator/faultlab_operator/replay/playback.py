@@ -80,7 +80,7 @@ def replay(directory: Path, verdict: VerdictDocument | None = None) -> Replay:
     """`verdict`: one that the directory does not have yet. Raises RecordError where it is not a run's."""
     run = Recorded(directory)
     run.verdict = verdict or run.verdict
-    marks = list(_marks(run))
+    marks = list(marks_of(run))
     changes: list[Change] = [
         *_runs(run),
         *Members(run.record, run.system_id).changes(run.events),
@@ -242,11 +242,13 @@ def _fault(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
             yield msgspec.structs.replace(document, at_ms=max(at_ms, began_ms), **steps)
 
 
-def _marks(run: Recorded) -> Iterator[Mark]:
-    """Yields the events of the members, the run and its load, except phase changes."""
+def marks_of(run: Recorded, *, everything: bool = False) -> Iterator[Mark]:
+    """Yields the events of the members, the run and its load. With `everything` also those of faults and
+    phases, for which a replay has other documents."""
     home = {member: run.system_id(name) for name, members in run.record.members.items() for member in members}
     for event in run.events:
-        if event.weight == "checkpoint" or event.source == "fault" or event.type == "PhaseChanged":
+        has_document = event.source == "fault" or event.type == "PhaseChanged"
+        if event.weight == "checkpoint" or (has_document and not everything):
             continue
         subject, is_member = event.subject or "", event.source == "member"
         about = _load_id(run) if event.source == "load" else run.directory.name
@@ -260,6 +262,7 @@ def _marks(run: Recorded) -> Iterator[Mark]:
             term=event.term,
             leader=event.leader,
             clash=clash_of(event.type, event.detail),
+            clocks=event.clocks,
         )
 
 

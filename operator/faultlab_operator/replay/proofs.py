@@ -70,7 +70,7 @@ def proofs_of(checks: Sequence[CheckRecord], since_ms: int) -> Iterator[Proof]:
         if found.get("gone"):
             yield _gone(check, found["gone"], found["count"], since_ms)
         if found.get("events"):
-            why = _REPORTED.get(found["events"][0]["type"], _CONTRADICTION)
+            why = found.get("why") or _REPORTED.get(found["events"][0]["type"], _CONTRADICTION)
             yield Proof(check.name, why, events=tuple(map(_mark, found["events"][:MOST_DRAWN])))
 
 

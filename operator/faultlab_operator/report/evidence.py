@@ -30,7 +30,7 @@ def evidence(found: Any) -> str:
     if found.get("stale"):
         parts.append(_stale(found["stale"], found["count"]))
     if found.get("events"):
-        parts.append(_events(found["events"]))
+        parts.append(_events(found["events"], found.get("why")))
     if not parts:
         return ""
     return f'<details class="evidence"><summary>What proves it, as a list</summary>{"".join(parts)}</details>'
@@ -122,7 +122,7 @@ def _shortened(text: str) -> str:
     return text if len(text) <= MAX_LENGTH else f"{text[:8]} … {text[8 - MAX_LENGTH :]}"
 
 
-def _events(events: Sequence[Mapping[str, Any]]) -> str:
+def _events(events: Sequence[Mapping[str, Any]], why: str | None) -> str:
     heads = ("time (UTC)", "member", "event", "term", "index", "digest", "what")
     rows = [
         (
@@ -136,7 +136,7 @@ def _events(events: Sequence[Mapping[str, Any]]) -> str:
         )
         for event in events
     ]
-    return "<p>Members reported things that cannot both be true:</p>" + table(heads, rows)
+    return f"<p>{escape(why or 'Members reported things that cannot both be true:')}</p>" + table(heads, rows)
 
 
 def table(heads: Sequence[str], rows: Sequence[Sequence[Any]], class_: str = "") -> str:

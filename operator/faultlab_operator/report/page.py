@@ -80,7 +80,7 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         **_load_charts(run, time_axis, buckets),
         "checks": checks(verdict.checks),
         "faults": faults(verdict.faults, _all_members(run)),
-        "events": event_list(run.events),
+        "events": event_list(run.events, run.record.members),
         "phases": phases(run.record.phases),
         "command": html.escape(reproduce.command(verdict)),
         "manifest": html.escape(reproduce.manifest_text(verdict)),

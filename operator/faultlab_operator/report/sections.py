@@ -4,6 +4,8 @@ from collections.abc import Mapping, Sequence
 from html import escape
 from typing import Final
 
+import msgspec
+
 from faultlab.contract.run import CheckRecord, FaultRecord, PartRecord, PhaseRecord, RunEvent, TableRecord
 from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.expectations import meaning_of
@@ -148,14 +150,16 @@ def _short(name: str) -> str:
     return name.rpartition("-")[2]
 
 
-def event_list(events: Sequence[RunEvent]) -> str:
-    """In the order of time, without checkpoints; with a filter for each source."""
+def event_list(events: Sequence[RunEvent], members: Mapping[str, Sequence[str]] | None = None) -> str:
+    """In the order of time, without checkpoints; with a filter for each source. `members` are by system."""
+    system_of = {member: system for system, names in (members or {}).items() for member in names}
     shown = [event for event in events if event.weight != "checkpoint"]
     rows = []
     for event in shown[:MAX_EVENTS]:
         at = "" if event.time_ns is None else f"{event.time_ns / NS_PER_S:.3f}"
         rows.append(
-            f'<tr data-source="{event.source}"><td>{at}</td><td>{event.source}</td>'
+            f'<tr data-source="{event.source}"{_clocks(event, system_of)}>'
+            f"<td>{at}</td><td>{event.source}</td>"
             f"<td>{escape(event.type)}</td><td>{escape(_shortened(event.message))}</td></tr>"
         )
     sources = list(dict.fromkeys(event.source for event in shown))
@@ -172,6 +176,14 @@ def event_list(events: Sequence[RunEvent]) -> str:
         f'<div class="filters">{filters}</div><div class="events-box"><table class="events"><thead>'
         f"<tr>{heads}</tr></thead><tbody>{''.join(rows)}</tbody></table></div>{more}"
     )
+
+
+def _clocks(event: RunEvent, system_of: Mapping[str, str]) -> str:
+    """The attributes by which the report's script compares a row with the others."""
+    if event.clocks is None:
+        return ""
+    stamp = escape(msgspec.json.encode(event.clocks).decode(), quote=False).replace("'", "&#39;")
+    return f" data-system='{escape(system_of.get(event.subject or '', ''))}' data-clocks='{stamp}'"
 
 
 def _shortened(text: str) -> str:

@@ -1,6 +1,6 @@
 """The base models of small systems, whose members each have a role and a pod."""
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
@@ -20,6 +20,14 @@ from faultlab_operator.resources.containers import Image, Resources
 
 MOST_MEMBERS: Final = 32
 
+LogicalClocks = Annotated[
+    bool | None,
+    Field(
+        description="Messages between members carry a Lamport time and a vector clock, and so do "
+        "their events. Off by default."
+    ),
+]
+
 
 class GroupSpec(Model):
     """A group is immutable: to change it, delete it and apply another."""
@@ -28,6 +36,7 @@ class GroupSpec(Model):
         default=None, description="The members' image; defaults to the operator's setting."
     )
     resources: Resources = Field(default_factory=Resources)
+    logical_clocks: LogicalClocks = None
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(

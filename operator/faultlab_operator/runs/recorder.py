@@ -134,6 +134,7 @@ class Recorder:
             incarnation=event.incarnation,
             detail=event.detail,
             weight=event.weight,
+            clocks=event.clocks,
         )
 
     def place(self) -> None:

@@ -10,6 +10,7 @@ import pytest
 import uvloop
 
 from faultlab.runtime.errors import ProtocolError
+from faultlab.runtime.logical_clocks import LogicalClocks
 from faultlab.runtime.peers import link as link_module
 from faultlab.runtime.peers.frames import FIRST_CHANNEL, MAX_FRAME_BYTES, REFUSED, WELCOME, FrameReader, frame
 from faultlab.runtime.peers.handshake import Identity
@@ -193,3 +194,22 @@ async def test_a_connection_that_we_end_ourselves_is_not_lost(pair: Members) -> 
 
 def refuse(_peer: str, _channel: int, _payload: bytes) -> None:
     raise ProtocolError("not a message")
+
+
+@pytest.mark.parametrize(("sender_has", "receiver_has"), [(True, True), (True, False), (False, True)])
+async def test_clocks_travel_only_if_both_keep_them(
+    pair: Members, sender_has: bool, receiver_has: bool
+) -> None:
+    """A member without clocks, like a released one, would be handed their frames as messages."""
+    first, second = LogicalClocks("a@1"), LogicalClocks("b@1")
+    a = await pair.start("a", clocks=first if sender_has else None)
+    b = await pair.start("b", clocks=second if receiver_has else None)
+    link = a.transport.links["b"]
+    await until(lambda: link.connected)
+    link.send_urgent(FIRST_CHANNEL, b"one")
+    link.send_request(FIRST_CHANNEL, b"two")
+    link.send_bulk(FIRST_CHANNEL, bytes(MAX_FRAME_BYTES))
+    await until(lambda: len(b.received) >= 3)
+    assert [len(payload) for _, _, payload in b.received] == [3, 3, MAX_FRAME_BYTES]
+    expected = (4, {"a@1": 3, "b@1": 3}) if sender_has and receiver_has else (0, {"b@1": 0})
+    assert (second.now().lamport, second.now().vector) == expected

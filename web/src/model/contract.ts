@@ -178,6 +178,14 @@ export interface Tick {
   logs?: Record<string, Record<string, LogEnds>>;
 }
 
+/** `faultlab/contract/clocks.py`. */
+export interface Stamp {
+  host: string;
+  lamport: number;
+  vector: Record<string, number>;
+  wallTime?: string;
+}
+
 export interface Mark {
   type: "mark";
   atMs: number;
@@ -189,6 +197,7 @@ export interface Mark {
   term?: number;
   leader?: string;
   clash?: Clash;
+  clocks?: Stamp;
 }
 
 export interface Gone extends Dated {

@@ -14,7 +14,7 @@ export function span(ms: number): string {
 /** The time of day or, with `zeroMs`, the seconds since then, as the run's sentences write them. */
 export function moment(ms: number, zeroMs: number, digits = 0): string {
   if (zeroMs) return `${Number(((ms - zeroMs) / 1000).toFixed(digits)).toFixed(digits)} s`;
-  return new Date(ms).toTimeString().slice(0, 8) + (digits ? `.${Math.floor((ms % 1000) / 100)}` : "");
+  return new Date(ms).toTimeString().slice(0, 8) + (digits ? `.${String(Math.floor(ms % 1000)).padStart(3, "0").slice(0, digits)}` : "");
 }
 
 /** `preCandidate` as `pre-candidate`, `LeaderElected` as `leader elected`. */

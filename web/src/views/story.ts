@@ -1,5 +1,6 @@
 /** The run in words (phase, what it expects, verdict), and what happened lately. */
 
+import { HINT, showOrder } from "./causality.ts";
 import type { Mark, Run } from "../model/contract.ts";
 import { el, set, show } from "../ui/dom.ts";
 import { located } from "../model/namespaces.ts";
@@ -15,6 +16,8 @@ export class Story {
   readonly #run = el("section", { class: "card run", "aria-label": "Run", hidden: true });
   readonly #log = el("ol");
   readonly #scroll = el("div", { class: "scroll", tabindex: 0, role: "log", "aria-label": "What happened" }, this.#log);
+  readonly #hint = el("p", { class: "hint", hidden: true }, HINT);
+  #marks: readonly Mark[] = [];
   readonly #details = el("input", { type: "checkbox" });
 
   /** Whether past runs can be played at this address. */
@@ -29,7 +32,7 @@ export class Story {
       "div", { class: "story" }, this.#run,
       el("section", { class: "card events" },
         el("header", {}, el("h2", {}, "What happened"), el("label", {}, this.#details, " details")),
-        this.#scroll),
+        this.#hint, this.#scroll),
     );
   }
 
@@ -52,10 +55,17 @@ export class Story {
       }
     }
     const last = recent[0];
+    this.#marks = marks;
+    this.#hint.hidden = !recent.some((mark) => mark.clocks);
+    const words = (mark: Mark): HTMLElement => {
+      const text = el("span", {}, located(mark.message, mark.of, this.named));
+      const click = (): void => showOrder(mark, () => this.#marks, (ms) => moment(ms, zeroMs, 3));
+      return mark.clocks ? el("button", { type: "button", class: "event", "aria-haspopup": "dialog", click }, text) : text;
+    };
     show(this.#log, JSON.stringify([last?.atMs, last?.message, details, recent.length, this.named]), () =>
       recent.map((mark) =>
         el("li", { class: `${mark.weight ?? "news"} ${mark.event}` },
-          el("time", {}, moment(mark.atMs, zeroMs, 1)), " ", el("span", {}, located(mark.message, mark.of, this.named))),
+          el("time", {}, moment(mark.atMs, zeroMs, 1)), " ", words(mark)),
       ),
     );
   }

@@ -39,6 +39,8 @@ class GroupConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fi
     """The protocol's own settings."""
     member_rules: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
     """For tests: the rule that a single member breaks instead of `break_rule`, by member."""
+    logical_clocks: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether messages and events carry logical clocks."""
 
 
 class GroupStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):

@@ -9,6 +9,7 @@ from typing import Literal
 import msgspec
 
 from faultlab.contract.addresses import bare_host
+from faultlab.contract.clocks import Stamp
 
 BreakRule = Literal["staleReads", "commitWithoutMajority", "forgetVote"]
 """Guards that a test of the lab may switch off in the core; see docs/systems/raft.md."""
@@ -82,6 +83,8 @@ class RaftConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """Tests of the lab only: a guard that is switched off, one of raft/rules.py."""
     seed: int | None = None
     """Seeds the election jitter; None draws one from the system and logs it."""
+    logical_clocks: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether messages and events carry logical clocks. Omitted when unset, for older images."""
 
 
 class PeerProgress(msgspec.Struct, frozen=True, rename="camel"):
@@ -309,3 +312,5 @@ class MemberEvent(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
     message: str = ""
     """A self-contained one-line description, written by the member."""
     weight: Weight = "news"
+    clocks: Stamp | None = None
+    """Only where the system has `logicalClocks`, and in the simulator."""

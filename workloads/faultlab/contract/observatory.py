@@ -30,6 +30,7 @@ from typing import Literal, TypeAlias, TypeVar
 
 import msgspec
 
+from faultlab.contract.clocks import Stamp
 from faultlab.contract.load import LoadPhase
 from faultlab.contract.member import Weight
 from faultlab.contract.run import Phase, Verdict
@@ -377,6 +378,7 @@ class Mark(_Document, frozen=True, tag="mark", tag_field="type"):
     clash: Clash | None = None
     namespace: str | None = None
     """Set by `faultlab events`; in the stream it follows from `of`."""
+    clocks: Stamp | None = None
 
 
 class Gone(_Document, frozen=True, tag="gone", tag_field="type"):

@@ -9,6 +9,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
+from faultlab.contract.clocks import Stamp
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus, Weight
 
@@ -48,6 +49,8 @@ class RunEvent(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     detail: str | None = None
     weight: Weight | None = None
     """None in files of the first release only; `faultlab.contract.wording` knows what they mean."""
+    clocks: Stamp | None = None
+    """The logical clocks of a member's event, if it has any."""
 
 
 class PhaseRecord(msgspec.Struct, frozen=True, rename="camel"):

@@ -119,6 +119,8 @@ class ShardsConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_f
     break_rule: str | None = None
     """Tests of the lab only: a guard that is switched off."""
     seed: int | None = None
+    logical_clocks: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether messages and events carry logical clocks. Omitted when unset, for older images."""
 
 
 class KeyLoad(msgspec.Struct, frozen=True, rename="camel"):

@@ -22,6 +22,7 @@ from faultlab.keeper.server import LocalServer, store
 from faultlab.runtime import metrics
 from faultlab.runtime.admin import Action, AdminServer
 from faultlab.runtime.errors import ConfigError
+from faultlab.runtime.logical_clocks import start_clocks
 from faultlab.runtime.peers.key import read_key
 from faultlab.runtime.peers.link import LinkTimes
 from faultlab.runtime.peers.transport import PeerTransport
@@ -73,6 +74,7 @@ class KeeperMember:
             on_down=lambda _peer: None,
             key=key,
             address=(self._address.host, self._address.peer_port),
+            clocks=start_clocks(name, self.events) if config.logical_clocks else None,
         )
         self._admin = AdminServer(self)
         self._ticking: asyncio.Task[None] | None = None

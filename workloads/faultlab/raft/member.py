@@ -25,6 +25,7 @@ from faultlab.runtime.clock import Clock, SystemClock
 from faultlab.runtime.disk import DiskThread
 from faultlab.runtime.files import RealFiles
 from faultlab.runtime.lies import LieSwitch
+from faultlab.runtime.logical_clocks import start_clocks
 from faultlab.runtime.peers.key import read_key
 from faultlab.runtime.peers.link import LinkTimes
 from faultlab.runtime.peers.transport import PeerTransport
@@ -123,6 +124,7 @@ class RaftMember(MemberShell):
             on_learned=lambda peer, uuid: self._node.learned(peer, uuid),
             language=LOG_VERSION,
             on_language=versions.record,
+            clocks=start_clocks(member, self.events) if config.logical_clocks else None,
         )
         self._node = RaftNode(
             config,

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Generic, TypeVar
 
 EventT = TypeVar("EventT")
@@ -18,6 +18,7 @@ class EventRing(Generic[EventT]):
         self._events: deque[tuple[int, EventT]] = deque(maxlen=capacity)
         self._last_id = 0
         self._changed: set[asyncio.Event] = set()
+        self._stamp: Callable[[EventT], EventT] | None = None
 
     @property
     def last_id(self) -> int:
@@ -29,8 +30,15 @@ class EventRing(Generic[EventT]):
         """The id that the next event gets."""
         return self._last_id + 1
 
+    def stamp_with(self, stamp: Callable[[EventT], EventT]) -> None:
+        """Passes the events so far through `stamp`, oldest first, and from now on each that is added."""
+        self._stamp = stamp
+        self._events = deque(((id_, stamp(event)) for id_, event in self._events), self._events.maxlen)
+
     def add(self, event: EventT) -> None:
         """Appends under `next_id`."""
+        if self._stamp is not None:
+            event = self._stamp(event)
         self._last_id += 1
         self._events.append((self._last_id, event))
         for waiting in self._changed:

@@ -19,6 +19,7 @@ from faultlab.raft.storage.store import random_uuid
 from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.disk import DiskThread
 from faultlab.runtime.files import RealFiles
+from faultlab.runtime.logical_clocks import start_clocks
 from faultlab.runtime.peers.key import read_key
 from faultlab.runtime.peers.link import LinkTimes
 from faultlab.runtime.peers.transport import PeerTransport
@@ -100,6 +101,7 @@ class ShardMember(MemberShell):
             language=NODE_VERSION,
             on_language=versions.__setitem__,
             on_learned=lambda peer, uuid: self._node.learned(peer, uuid),
+            clocks=start_clocks(member, self.events) if config.logical_clocks else None,
         )
         under = NodeHost(
             self._log,

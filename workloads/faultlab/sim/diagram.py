@@ -3,6 +3,7 @@
 Members are lanes, time runs to the right, messages are arrows from lane to lane. Lanes are coloured by role
 and carry terms, commits, crashes, pauses; faults are drawn above them, clients' operations below. The page
 (assets/diagram.html) draws what it is given as JSON, can be zoomed and asked for each message's words.
+A click on an event shows, by its vector clock, what happened before it, after it and concurrently.
 """
 
 import json
@@ -44,7 +45,7 @@ def diagram_data(events: Sequence[TraceEvent], speech: Speech) -> dict[str, Any]
     lanes = sorted({event.member for event in events if event.kind in ("started", "sent")}, key=_natural)
     lane_of = {name: place for place, name in enumerate(lanes)}
     end = max((event.at_ns for event in events), default=0)
-    messages, left_out = _messages(events, speech, lane_of, end)
+    messages, ends, left_out = _messages(events, speech, lane_of, end)
     return {
         "lanes": lanes,
         "states": dict(speech.states),
@@ -52,6 +53,7 @@ def diagram_data(events: Sequence[TraceEvent], speech: Speech) -> dict[str, Any]
         "spans": _spans(events, speech.begins, lane_of, end),
         "messages": messages,
         "leftOut": left_out,
+        "steps": _steps(events, speech, lane_of, ends),
         "commits": [
             [lane_of[event.member], event.at_ns, event.index]
             for event in events
@@ -75,8 +77,10 @@ def diagram_data(events: Sequence[TraceEvent], speech: Speech) -> dict[str, Any]
 
 def _messages(
     events: Sequence[TraceEvent], speech: Speech, lane_of: dict[str, int], end: int
-) -> tuple[list[list[Any]], int]:
-    """[from lane, to lane, sent at, arrived at, what, heartbeat, lost]; and how many are left out."""
+) -> tuple[list[list[Any]], list[tuple[TraceEvent, int]], int]:
+    """[from lane, to lane, sent at, arrived at, what, heartbeat, lost]; each send and receipt with the index
+    of its arrow; and how many are left out."""
+    ends: list[tuple[TraceEvent, int]] = []
     sent: dict[int, TraceEvent] = {}
     drawn: list[list[Any]] = []
     fates: dict[int, list[TraceEvent]] = {}
@@ -93,8 +97,41 @@ def _messages(
         common = [lane_of[event.member], lane_of[event.other], event.at_ns]
         label = [speech.frame(event), int(speech.is_routine(event))]
         known = [(fate.at_ns, int(fate.kind == "dropped")) for fate in fates.get(number, [])]
+        ends += [
+            (event, len(drawn)),
+            *((fate, len(drawn) + nth) for nth, fate in enumerate(fates.get(number, []))),
+        ]
         drawn += [[*common, at_ns, *label, fate] for at_ns, fate in known or [(end, 2)]]
-    return drawn, len(sent) - len(kept)
+    return drawn, ends, len(sent) - len(kept)
+
+
+def _steps(
+    events: Sequence[TraceEvent], speech: Speech, lane_of: dict[str, int], ends: list[tuple[TraceEvent, int]]
+) -> list[list[Any]]:
+    """[lane, at, Lamport time, vector by lane, kind, words or a message's index], in a causal order."""
+    found: list[tuple[TraceEvent, str | int]] = [*ends]
+    roles: dict[str, str] = {}
+    for event in events:
+        if event.kind in ("sent", "received") or event.clocks is None:
+            continue
+        words = in_words(event, speech)
+        if event.kind != "role" or roles.get(event.member) != words:
+            found.append((event, words))
+        if event.kind in ("role", "started"):
+            roles[event.member] = words
+    steps = [
+        [
+            lane_of[at.host],
+            event.at_ns,
+            at.lamport,
+            [at.vector.get(lane, 0) for lane in lane_of],
+            event.kind,
+            what,
+        ]
+        for event, what in found
+        if (at := event.clocks) is not None and at.host in lane_of
+    ]
+    return sorted(steps, key=lambda step: step[1:3])
 
 
 def _spans(events: Sequence[TraceEvent], begins: str, lane_of: dict[str, int], end: int) -> list[list[Any]]:

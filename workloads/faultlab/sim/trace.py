@@ -6,10 +6,13 @@ event is made as an object only for a sink that asks: most runs want the hash al
 
 import hashlib
 from array import array
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
 import msgspec
+
+from faultlab.contract.clocks import Stamp
+from faultlab.runtime.logical_clocks import LogicalClocks
 
 from .loop import Loop
 
@@ -72,6 +75,8 @@ class TraceEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     index: int = 0
     text: str = ""
     data: bytes = b""
+    clocks: Stamp | None = None
+    """Of the member that took this step; None for what no member did, such as a fault. Not in the hash."""
 
 
 Trace = Callable[[TraceEvent], None]
@@ -79,16 +84,23 @@ Trace = Callable[[TraceEvent], None]
 
 _FLUSH_AT = 4096
 _FRAME_CODES: dict[EventKind, int] = {"sent": 1, "received": 2, "dropped": 3}
+_STEPS: frozenset[EventKind] = frozenset(
+    {"started", "stopped", "crashed", "role", "commit", "configuration", "snapshot", "installed", "disk",
+     "mark", "told", "violation"}
+)  # fmt: skip
+"""The events that happen in a member, besides those of frames."""
 
 
 class Recorder:
     """Takes events in: into the hash, and to the sink if there is one."""
 
-    __slots__ = ("_hash", "_loop", "_numbers", "_parts", "_sink")
+    __slots__ = ("_hash", "_loop", "_numbers", "_parts", "_sink", "clocks")
 
     def __init__(self, loop: Loop, sink: Trace | None) -> None:
         self._loop = loop
         self._sink = sink
+        self.clocks: Mapping[str, LogicalClocks] = {}
+        """By machine."""
         self._hash = hashlib.blake2b(digest_size=16)
         self._parts: list[str] = []
         self._numbers = array("q")
@@ -101,12 +113,25 @@ class Recorder:
         if len(parts) >= _FLUSH_AT:
             self._flush()
         if self._sink is not None:
-            self._sink(TraceEvent(at_ns=self._loop.now, kind=kind, member=member, other=other, **fields))
+            clocks = self.clocks.get(member) if kind in _STEPS else None
+            stamp = clocks and Stamp(member, *clocks.tick())
+            self._sink(
+                TraceEvent(
+                    at_ns=self._loop.now, kind=kind, member=member, other=other, clocks=stamp, **fields
+                )
+            )
 
     def frame(
-        self, kind: EventKind, sender: str, receiver: str, number: int, channel: int, data: bytes
+        self,
+        kind: EventKind,
+        sender: str,
+        receiver: str,
+        number: int,
+        channel: int,
+        data: bytes,
+        clocks: LogicalClocks | None = None,
     ) -> None:
-        """A frame's event, the commonest by far."""
+        """A frame's event, the commonest by far. `clocks` have just stepped for it."""
         self._numbers.extend((self._loop.now, _FRAME_CODES[kind], number, len(data)))
         if self._sink is not None:
             self._sink(
@@ -118,6 +143,7 @@ class Recorder:
                     number=number,
                     text=str(channel),
                     data=data,
+                    clocks=clocks and clocks.now(),
                 )
             )
 

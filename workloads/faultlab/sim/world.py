@@ -48,6 +48,7 @@ class World(Generic[NodeT]):
         self._drift = drift
         self._disk_ns = disk_ns
         self.machines: dict[str, Machine[NodeT]] = {name: self._machine(name) for name in names}
+        self.recorder.clocks = {name: machine.logical_clocks for name, machine in self.machines.items()}
         self._lives: list[Process[NodeT]] = []
         self.on_ended: Callable[[str], object] = _nobody_cares
         """Called with the machine when a process has ended by itself."""
@@ -85,6 +86,7 @@ class World(Generic[NodeT]):
     def begin(self, process: Process[NodeT]) -> None:
         """A process runs from now on."""
         process.machine.process = process
+        process.watch.events.stamp_with(process.machine.logical_clocks.stamp)
         self._lives.append(process)
 
     def begin_ticks(self, process: Process[NodeT]) -> None:

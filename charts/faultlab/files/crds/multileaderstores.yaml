@@ -91,6 +91,10 @@ spec:
                     memory: 64Mi
                   limits:
                     memory: 256Mi
+              logicalClocks:
+                type: boolean
+                description: Messages between members carry a Lamport time and a vector clock, and so
+                  do their events. Off by default.
               sites:
                 default: 3
                 description: The number of sites, each with one member.

@@ -90,6 +90,10 @@ spec:
                     memory: 64Mi
                   limits:
                     memory: 256Mi
+              logicalClocks:
+                type: boolean
+                description: Messages between members carry a Lamport time and a vector clock, and so
+                  do their events. Off by default.
               proposers:
                 default: 2
                 description: The number of proposers, which take values from clients and compete.

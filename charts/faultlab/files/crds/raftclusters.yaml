@@ -149,6 +149,10 @@ spec:
                 required:
                 - secretName
                 type: object
+              logicalClocks:
+                type: boolean
+                description: Messages between members carry a Lamport time and a vector clock, and so
+                  do their events. Off by default.
               image:
                 maxLength: 512
                 type: string

@@ -91,6 +91,10 @@ spec:
                     memory: 64Mi
                   limits:
                     memory: 256Mi
+              logicalClocks:
+                type: boolean
+                description: Messages between members carry a Lamport time and a vector clock, and so
+                  do their events. Off by default.
               replicas:
                 default: 3
                 description: The number of servers, including the leader.

@@ -999,6 +999,7 @@ spec:
                       - eventual
                       - readAtomic
                       - readCommitted
+                      - wallClockOrder
                       - countedOnce
                       - noForeignWrites
                       - readsNeverGoBack
@@ -1057,6 +1058,7 @@ spec:
                       - eventualViolated
                       - readAtomicViolated
                       - readCommittedViolated
+                      - timestampsMisordered
                       - countedTwice
                       - foreignWrite
                       - readWentBack

@@ -268,6 +268,10 @@ spec:
                 minimum: 0
                 type: integer
                 format: int64
+              logicalClocks:
+                type: boolean
+                description: Messages between members carry a Lamport time and a vector clock, and so
+                  do their events. Off by default.
               image:
                 maxLength: 512
                 type: string

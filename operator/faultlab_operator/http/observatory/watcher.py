@@ -133,6 +133,7 @@ class Watcher:
             event.term,
             event.leader,
             clash_of(event.type, event.detail),
+            clocks=event.clocks,
         )
         self._journal.add(mark, now_ms)
 

@@ -160,7 +160,11 @@ class Leadership:
         term = leader.ended_by_term
         if term is None or leader.end_ns is None or not self._needs_majority or self._is_disabled(leader):
             return
-        who = next((e.subject for e in self.events if e.type == "ElectionStarted" and e.term == term), None)
+        campaigns = [each for each in self.events if each.type == "ElectionStarted" and each.term == term]
+        if any(each.detail == "transfer" for each in campaigns):
+            yield Sentence(leader.end_ns, f"{leader.leader} then handed over of its own accord.")
+            return
+        who = campaigns[0].subject if campaigns else None
         if who in self.reachability.reached_by(leader.leader):
             return
         advice = " preVote: true prevents that." if self.lacks_pre_vote else ""

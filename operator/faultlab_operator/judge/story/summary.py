@@ -37,6 +37,7 @@ PLAIN_WORDING: Final = {
     "noConflicts": ("no writes conflicted", "sites wrote the same key concurrently"),
     "leaderChanged": ("another member took over", "no other member took over"),
     "leaderUnchanged": ("the leader did not change", "the leader changed"),
+    "wallClockOrder": ("timestamps put causes first", "timestamps put effects before their causes"),
     "failover": ("the takeover was fast", "the takeover was too slow"),
     "unavailability": ("the outage was short", "the outage was too long"),
     "balanced": ("the load was spread evenly in the end", "one node had far more to do than the others"),
@@ -68,6 +69,7 @@ PLAIN_WORDING: Final = {
     "singleOwner": ("", "a key belonged to two groups of nodes at once"),
 }
 """Plain wording for each check, when it passes and when it fails. Passing invariants are not mentioned."""
+_BY_ANOMALY: Final = {**BY_ANOMALY, "timestampsMisordered": "wallClockOrder", "fork": "honestMembersAgree"}
 
 
 def outcome(verdict: VerdictDocument) -> str:
@@ -88,9 +90,9 @@ def outcome(verdict: VerdictDocument) -> str:
 
 
 def _weaknesses(verdict: VerdictDocument, result: str) -> list[str]:
-    """The clauses for expected violations of the steady state: they occurred if their records pass."""
+    """The clauses for expected anomalies that have a wording: they occurred if their records pass."""
     words = (check.name.split(" ") for check in verdict.checks if check.result == result)
-    named = (BY_ANOMALY.get(each[1]) for each in words if each[0] == "anomaly")
+    named = (_BY_ANOMALY.get(each[1]) for each in words if each[0] == "anomaly")
     return [PLAIN_WORDING[name][result == "pass"] for name in named if name]
 
 

@@ -5,6 +5,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final, Literal
 
+import msgspec
+
 from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab_operator.children.common import (
     CONFIG_HASH,
@@ -97,6 +99,7 @@ def raft_config(cluster: RaftCluster, membership: Membership) -> RaftConfig:
         peer_key_file=PEER_KEY_FILE,
         client_auth_file=f"{CLIENTS_FOLDER}/{USERS}" if spec.client_auth is not None else None,
         break_rule=spec.testing.break_rule if spec.testing is not None else None,
+        logical_clocks=spec.logical_clocks or msgspec.UNSET,
     )
 
 

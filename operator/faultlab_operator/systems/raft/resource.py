@@ -17,6 +17,7 @@ from faultlab_operator.resources.base import (
 )
 from faultlab_operator.resources.containers import Image, Resources, SecretName
 from faultlab_operator.resources.duration import Duration, cel_pattern
+from faultlab_operator.resources.group import LogicalClocks
 from faultlab_operator.resources.quantity import Quantity
 
 
@@ -127,6 +128,7 @@ class RaftClusterSpec(Model):
     client_auth: ClientAuth | None = Field(
         default=None, description="Client authentication. If omitted, every client has full access."
     )
+    logical_clocks: LogicalClocks = None
     image: Image | None = Field(
         default=None,
         description="The members' image; defaults to the operator's setting. A change is rolled out one "

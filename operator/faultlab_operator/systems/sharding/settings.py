@@ -3,6 +3,8 @@
 from collections.abc import Collection, Mapping
 from typing import Any, Final
 
+import msgspec
+
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Mitigation, NodeSettings, Partitioning, ShardsConfig, StoreSettings
 from faultlab_operator.children.members import PEER_KEY_FILE
@@ -84,6 +86,7 @@ def shards_config(store: ShardedStore, settings: StoreSettings, directory: Colle
         replicas=spec.replicas,
         peer_key_file=PEER_KEY_FILE,
         break_rule=spec.testing.break_rule if spec.testing is not None else None,
+        logical_clocks=spec.logical_clocks or msgspec.UNSET,
     )
 
 

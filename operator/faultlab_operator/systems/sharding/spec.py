@@ -8,6 +8,7 @@ from faultlab.contract.sharding import Cure, HashFunction, Mitigation, Mitigator
 from faultlab_operator.resources.base import Model, Rule
 from faultlab_operator.resources.containers import Image, Resources
 from faultlab_operator.resources.duration import Duration
+from faultlab_operator.resources.group import LogicalClocks
 from faultlab_operator.systems.raft.resource import Storage
 
 MOST_NODES: Final = 32
@@ -202,6 +203,7 @@ class ShardedStoreSpec(Model):
         description="How many followers of every shard answer reads, whether it is hot or not. They "
         "first get a read index from the leader, so their answers are linearizable.",
     )
+    logical_clocks: LogicalClocks = None
     image: Image | None = Field(
         default=None,
         description="The nodes' image; defaults to the operator's setting. A change is rolled out one node "

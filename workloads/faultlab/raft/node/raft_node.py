@@ -291,6 +291,9 @@ class RaftNode:
         if ready.hard_state is not None:
             self._hard_state = ready.hard_state
         self._must_sync |= ready.must_sync
+        # Before the messages, so that by logical clocks an election precedes what its messages cause.
+        for event in ready.events:
+            self._reporter.core(event)
         if ready.messages:
             self._send(ready.messages)
         if ready.chunks:
@@ -298,7 +301,7 @@ class RaftNode:
         if ready.after_persist:
             self._send_after_sync(ready.after_persist)
         for event in ready.events:
-            self._emit(event)
+            self._act_on(event)
         if ready.committed:
             moment("committed")
             self._apply(ready.committed)
@@ -307,9 +310,8 @@ class RaftNode:
         for context in ready.lost_reads:
             self.reads.lost(context)
 
-    def _emit(self, event: CoreEvent) -> None:
+    def _act_on(self, event: CoreEvent) -> None:
         log.info("%s", describe(event))
-        self._reporter.core(event)
         if event.type == "ConfigurationChanged":
             self._follow_configuration()
         elif event.type == "LeaderElected":

@@ -20,6 +20,7 @@ from ..disk import DiskThread
 from ..errors import ConfigError
 from ..files import RealFiles
 from ..lies import LieSwitch
+from ..logical_clocks import start_clocks
 from ..moments import moment
 from ..peers.key import read_key
 from ..peers.link import LinkTimes
@@ -107,6 +108,7 @@ class HostedMember(MemberShell):
             uuid=self._storage.uuid,
             address=(address.host, address.peer_port),
             on_refused_identity=_exit_refused,
+            clocks=start_clocks(member, self.events) if config.logical_clocks else None,
         )
         disk = DiskThread()
         self._calls = DriverCalls(system, config.members)

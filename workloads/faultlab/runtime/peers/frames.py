@@ -2,7 +2,8 @@
 
 A frame is `uint32 length, uint8 channel, payload` (little endian; `length` counts the payload). The first
 channels belong to the handshake (handshake.py); from FIRST_CHANNEL on they belong to the system. After the
-handshake only the dialling side sends.
+handshake only the dialling side sends. If both sides keep logical clocks, it sends a CLOCKS frame before
+each of the system's.
 """
 
 import struct
@@ -15,6 +16,7 @@ REFUSED = 3
 CHALLENGE = 4
 PROOF = 5
 REFUSED_IDENTITY = 6
+CLOCKS = 7
 FIRST_CHANNEL = 16
 
 MAX_FRAME_BYTES = 16 * 1024 * 1024

@@ -13,6 +13,9 @@ order of the ids make one that is sent back to its sender worthless. The answeri
 so the dialling side reveals no proof to an impostor and ignores its refusals. Without a key the proofs are
 empty and not checked.
 
+WELCOME is empty unless the answering side asks for logical clocks. Releases without them ignore its payload,
+and never ask, so members with and without clocks work together during a rollout.
+
 A key protects the handshake alone: what follows is neither encrypted nor signed
 (docs/systems/raft-security.md).
 """
@@ -31,6 +34,7 @@ from .frames import CHALLENGE, HELLO, PROOF, REFUSED, REFUSED_IDENTITY, WELCOME,
 PROTOCOL_VERSION = 2
 NONCE_BYTES = 32
 _MAX_REASON_BYTES = 1024
+_WANTS_CLOCKS = b"clocks"
 
 RefusalReason = Literal[
     "malformed", "version", "cluster", "recipient", "sender", "reflected", "replayed", "key", "identity",
@@ -76,6 +80,8 @@ class Identity(msgspec.Struct, frozen=True):
     """The host and peer port that it advertises to members that do not know it yet."""
     language: int = 0
     """The version of the commands that it understands; 0: not announced."""
+    keeps_clocks: bool = False
+    """Whether it asks its peers for their logical clocks."""
 
     def __repr__(self) -> str:
         return (
@@ -153,6 +159,8 @@ class Dialling:
         )
         self._challenge: Challenge | None = None
         self.done = False
+        self.wants_clocks = False
+        """Whether the peer has asked for logical clocks."""
 
     @property
     def uuid(self) -> str:
@@ -177,7 +185,7 @@ class Dialling:
         if channel == REFUSED_IDENTITY and self._challenge is not None and not self.done:
             self._identity_refused(_decode(_IdentityRefusal, payload), self._challenge)
         if channel == WELCOME and self._challenge is not None and not self.done:
-            self.done = True
+            self.done, self.wants_clocks = True, payload == _WANTS_CLOCKS
             return None
         raise Refusal("malformed", f"unexpected frame on channel {channel}; only the dialling side sends")
 
@@ -275,4 +283,4 @@ class Answering:
         if problem is not None:
             raise Refusal("identity", problem)
         self.peer = hello
-        return frame(WELCOME, b"")
+        return frame(WELCOME, _WANTS_CLOCKS if own.keeps_clocks else b"")

@@ -16,6 +16,7 @@ import logging
 import random
 import socket
 from collections import deque
+from collections.abc import Callable
 from typing import Protocol, cast
 
 import msgspec
@@ -23,8 +24,9 @@ import msgspec
 from faultlab.contract.addresses import host_port
 
 from ..errors import ProtocolError
+from ..logical_clocks import LogicalClocks, encode_clocks
 from .connector import Connector
-from .frames import MAX_HANDSHAKE_BYTES, FrameReader, frame
+from .frames import CLOCKS, MAX_HANDSHAKE_BYTES, FrameReader, frame
 from .handshake import Dialling
 from .sockets import SilenceDetector
 
@@ -97,12 +99,15 @@ class PeerLink:
         times: LinkTimes,
         rng: random.Random,
         callbacks: LinkCallbacks,
+        clocks: LogicalClocks | None = None,
     ) -> None:
         self.peer = peer
         self._address = address
         self._times = times
         self._rng = rng
         self._callbacks = callbacks
+        self._clocks = clocks
+        self._frame: Callable[[int, bytes], bytes] = frame
         self._resolved: list[_Place] = []
         self._turn = 0
         """The index of the address to dial; advanced when connecting fails."""
@@ -153,7 +158,7 @@ class PeerLink:
         if transport is None or transport.get_write_buffer_size() > MAX_BUFFERED_BYTES:
             self.dropped_frames += 1
         else:
-            transport.write(frame(channel, payload))
+            transport.write(self._frame(channel, payload))
 
     def send_bulk(self, channel: int, payload: bytes) -> None:
         """Sends in order behind other bulk; over the bound the oldest waiting is dropped."""
@@ -161,9 +166,9 @@ class PeerLink:
         if transport is None:
             self.dropped_frames += 1
         elif self._writable and not self._droppable:
-            transport.write(frame(channel, payload))
+            transport.write(self._frame(channel, payload))
         else:
-            data = frame(channel, payload)
+            data = self._frame(channel, payload)
             self._droppable.append(data)
             self._droppable_bytes += len(data)
             while self._droppable_bytes > MAX_QUEUED_BYTES:
@@ -177,11 +182,11 @@ class PeerLink:
         if transport is None:
             return False
         if self._writable and not self._requests:
-            transport.write(frame(channel, payload))
+            transport.write(self._frame(channel, payload))
             return True
         if self._request_bytes + len(payload) > MAX_QUEUED_BYTES:
             return False
-        data = frame(channel, payload)
+        data = self._frame(channel, payload)
         self._requests.append(data)
         self._request_bytes += len(data)
         return True
@@ -202,6 +207,11 @@ class PeerLink:
                 data = self._droppable.popleft()
                 self._droppable_bytes -= len(data)
             transport.write(data)
+
+    def _frame_with_clocks(self, channel: int, payload: bytes) -> bytes:
+        """Two frames in one piece, so that they are queued or dropped together."""
+        assert self._clocks is not None
+        return frame(CLOCKS, encode_clocks(self._clocks.tick())) + frame(channel, payload)
 
     def _open(self) -> asyncio.Transport | None:
         """Returns the connection to write to, if it is open. A connection that was just dropped is held until
@@ -282,6 +292,7 @@ class PeerLink:
         transport = connection.transport
         transport.set_write_buffer_limits(high=_HIGH_WATER_BYTES)
         self._writable = True
+        self._frame = self._frame_with_clocks if self._clocks and connection.dialling.wants_clocks else frame
         self._transport = transport
         log.info("connected to %s", self.peer)
         self._callbacks.up(self.peer, connection.dialling.uuid, connection.dialling.language)

@@ -9,6 +9,8 @@ from faultlab.contract.addresses import host_port, listen_host
 from faultlab.runtime.peers.authentication import PeerAuthenticator
 
 from ..errors import ListenError, ProtocolError
+from ..logical_clocks import Carried, LogicalClocks, decode_clocks
+from .frames import CLOCKS
 from .handshake import (
     Answering,
     Dialling,
@@ -67,6 +69,7 @@ class PeerTransport:
         check_uuid: Callable[[str, str], str | None] | None = None,
         language: int = 0,
         on_language: Callable[[str, int], None] = _ignore,
+        clocks: LogicalClocks | None = None,
     ) -> None:
         """`peers`: host and port of each other member; `address`: where they reach this one.
 
@@ -76,9 +79,13 @@ class PeerTransport:
         `on_learned(peer, uuid)`: to be kept, and given back as `known` after a restart.
         `check_uuid(peer, uuid)` replaces the rule that an id keeps its first uuid; it returns why to refuse.
         `language` is announced to peers; `on_language(peer, language)` reports theirs at each handshake.
+        `clocks` travel with every frame to and from peers that keep clocks too.
         """
         loop = asyncio.get_running_loop()
-        self._identity = Identity(cluster, member, uuid, key, address, language)
+        self._identity = Identity(cluster, member, uuid, key, address, language, clocks is not None)
+        self._clocks = clocks
+        self._carried: dict[str, Carried] = {}
+        """By peer: the clocks of the frame that comes next."""
         self._on_language = on_language
         self._authenticator = PeerAuthenticator(key is not None, known or {}, on_learned, loop.time)
         self._check_uuid = check_uuid or self._authenticator.check_uuid
@@ -191,6 +198,7 @@ class PeerTransport:
         self._strangers.pop(connection, None)
         before = self._incoming.get(peer)
         self._incoming[peer] = connection
+        self._carried.pop(peer, None)
         if before is not None:
             before.abort()
         if peer not in self.links and hello.address is not None:
@@ -203,6 +211,12 @@ class PeerTransport:
 
     def deliver(self, peer: str, channel: int, payload: bytes) -> None:
         """Delivers a peer's frame to the member."""
+        if self._clocks is not None:
+            if channel == CLOCKS:
+                self._carried[peer] = decode_clocks(payload)
+                return
+            if (carried := self._carried.pop(peer, None)) is not None:
+                self._clocks.receive(carried)
         self.received_bytes += len(payload)
         self._on_frame(peer, channel, payload)
 
@@ -213,13 +227,14 @@ class PeerTransport:
         if peer is None or self._incoming.get(peer) is not connection:
             return
         del self._incoming[peer]
+        self._carried.pop(peer, None)
         if peer not in self._authenticator.listed:
             self._remove_link(peer)
         if by_peer and self._running:
             self._on_incoming_lost(peer)
 
     def _add_link(self, peer: str, address: tuple[str, int]) -> None:
-        link = self.links[peer] = PeerLink(peer, address, self._times, self._rng, self)
+        link = self.links[peer] = PeerLink(peer, address, self._times, self._rng, self, self._clocks)
         if self._running:
             link.start()
 

@@ -12,6 +12,7 @@ from typing import Any, Generic, Protocol, TypeVar
 from faultlab.contract.member import MemberEvent
 from faultlab.runtime.events import EventRing
 from faultlab.runtime.host import Peers
+from faultlab.runtime.logical_clocks import LogicalClocks
 from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.hardware.disk import SimDiskQueue
 from faultlab.sim.hardware.files import SimFiles
@@ -97,6 +98,8 @@ class Machine(Generic[NodeT]):
         self.world = world
         self.name = name
         self.clock = clock
+        self.logical_clocks = LogicalClocks(name)
+        """They outlive its processes, as if each step were durable."""
         self.files = SimFiles(rng)
         self.latency_ns = latency_ns
         """The mean duration of a disk job."""

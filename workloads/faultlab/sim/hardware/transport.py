@@ -1,12 +1,13 @@
 """Frames between members: from one's link, over the network, to the other's node.
 
 Simulates runtime/peers: a link per peer, a handshake per connection that identifies the peer's data, and
-silence where a connection is cut.
+silence where a connection is cut. Every frame carries its sender's logical clocks.
 """
 
 from collections.abc import Mapping
 from typing import Any, Protocol
 
+from faultlab.runtime.logical_clocks import Carried
 from faultlab.runtime.peers.frames import FIRST_CHANNEL
 from faultlab.sim.hardware.machine import Machine, Process
 from faultlab.sim.hardware.network import Channel, Network
@@ -114,7 +115,10 @@ class Transport:
             return
         self._frames += 1
         number = self._frames
-        self._recorder.frame("sent", process.machine.name, link.machine.name, number, channel, payload)
+        machine = process.machine
+        clocks = machine.logical_clocks
+        carried = clocks.tick()
+        self._recorder.frame("sent", machine.name, link.machine.name, number, channel, payload, clocks)
         repeatable = channel == FIRST_CHANNEL
         arrivals = self._network.arrivals(link.channel, repeatable)
         for fault in link.channel.faults:
@@ -124,7 +128,7 @@ class Transport:
         receiver = link.machine.process
         life = 0 if receiver is None else receiver.life
         for when in arrivals:
-            self._loop.at(when, self._arrive, link, life, number, channel, payload)
+            self._loop.at(when, self._arrive, link, life, number, channel, payload, carried)
 
     def lose_all(self) -> None:
         """Drops all frames in flight."""
@@ -134,7 +138,9 @@ class Transport:
         source, target = link.process.machine.name, link.machine.name
         self._recorder.frame("dropped", source, target, number, channel, b"")
 
-    def _arrive(self, link: SimLink, life: int, number: int, channel: int, payload: bytes) -> None:
+    def _arrive(
+        self, link: SimLink, life: int, number: int, channel: int, payload: bytes, carried: Carried
+    ) -> None:
         sender = link.process
         receiver = link.machine.process
         if (
@@ -148,7 +154,14 @@ class Transport:
         ):
             self._drop(link, number, channel)
             return
-        self._recorder.frame("received", sender.machine.name, link.machine.name, number, channel, b"")
+        machine = link.machine
+        clocks = machine.logical_clocks
+        if machine.paused:  # It learns nothing until it resumes, and never if it crashes first.
+            self._recorder.frame("received", sender.machine.name, machine.name, number, channel, b"")
+            receiver.enter(clocks.receive, carried)
+        else:
+            clocks.receive(carried)
+            self._recorder.frame("received", sender.machine.name, machine.name, number, channel, b"", clocks)
         receiver.enter(receiver.node.received, sender.id, channel, payload)
 
     def _still_connected(self, sender: Process[Any], receiver: Process[Any]) -> bool:

@@ -1,0 +1,54 @@
+"""Events as a file for ShiViz, which draws a space-time diagram from vector clocks. Pure.
+
+ShiViz wants each host's own count to start at 1 and grow by exactly 1 with each event in the file, and
+every other entry to name an event in the file. The members' clocks also count messages, and the file may
+begin in the middle, so each entry is replaced by the number of that host's exported events that it covers.
+That keeps the order between all exported events.
+"""
+
+import json
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Final
+
+from faultlab.contract.clocks import host_labels
+from faultlab.contract.observatory import Mark
+from faultlab_cli.errors import CliError
+from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.watching.words import namespace_of
+
+HEADER: Final = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})" + "\n\n"
+"""An uploaded file begins with its pattern, here ShiViz's default, and a delimiter of executions: none."""
+_NOT_A_CLOCK: Final = str.maketrans("{}\u2028\u2029", "()  ")
+"""Otherwise the pattern could take a message for a host and its clock, or end a line within it."""
+
+
+def shiviz_log(marks: Iterable[Mark]) -> str:
+    """Returns the file, without the events that have no clocks. Raises CliError if none has any."""
+    events = {(mark.clocks.host, mark.clocks.step): (mark, mark.clocks) for mark in marks if mark.clocks}
+    if not events:
+        raise CliError(
+            "no event carries logical clocks: set logicalClocks: true in the system's spec, or try "
+            "`faultlab run timestamps-mislead` and give its folder with --run"
+        )
+    steps: dict[str, list[int]] = defaultdict(list)
+    for host, step in sorted(events):
+        steps[host].append(step)
+    labels = _labels({host: namespace_of(mark.of or "") for (host, _), (mark, _) in events.items()})
+    lines = []
+    for mark, stamp in sorted(events.values(), key=lambda pair: (pair[1].lamport, pair[1].host)):
+        counts = {
+            label: bisect_right(steps[host], stamp.vector.get(host, 0)) for host, label in labels.items()
+        }
+        clock = json.dumps({label: count for label, count in counts.items() if count}, separators=(",", ":"))
+        lines.append(f"{single_line(mark.message).translate(_NOT_A_CLOCK) or mark.event}\n")
+        lines.append(f"{labels[stamp.host]} {clock}\n")
+    return HEADER + "".join(lines)
+
+
+def _labels(namespaces: dict[str, str]) -> dict[str, str]:
+    """Names each host; with its namespace if there are several, since members' names repeat across them."""
+    several = len(set(namespaces.values()) - {""}) > 1
+    full = {f"{namespace}_{host}" if several else host: host for host, namespace in namespaces.items()}
+    return {full[name]: label for name, label in host_labels(full).items()}

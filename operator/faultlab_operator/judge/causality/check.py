@@ -1,0 +1,49 @@
+"""The check `wallClockOrder`: do timestamps agree with happened-before?"""
+
+from collections.abc import Callable, Sequence
+from typing import Final
+
+import msgspec
+
+from faultlab.contract.run import CheckRecord
+from faultlab_operator.common.formatting import duration
+from faultlab_operator.judge.causality.account import account, clock_time, describe_inversion, worst
+from faultlab_operator.judge.causality.order import Order
+from faultlab_operator.systems.contract import Account, SystemRun
+
+WALL_CLOCK_ORDER: Final = "wallClockOrder"
+WALL_CLOCKS_MISLEAD: Final = "timestampsMisordered"
+
+
+class EventOrders:
+    """Checks each system by itself, since no clocks travel between systems."""
+
+    def __init__(self, systems: Callable[[], Sequence[SystemRun]]) -> None:
+        self._systems = systems
+        self.accounts: list[Account] = []
+        """Sentences and tables for the report; none unless the check was asked for."""
+
+    def check(self) -> CheckRecord:
+        """Unknown unless some event happened before one of another member."""
+        orders = [(order, run) for run in self._systems() if (order := Order(run.events)).events]
+        self.accounts = [account(order, min(run.faults, default=(0, 0))[0]) for order, run in orders]
+        events = [each for order, _ in orders for each in order.events]
+        if not events:
+            why = "no event carries logical clocks: set logicalClocks: true in the system's spec"
+            return CheckRecord(WALL_CLOCK_ORDER, "unknown", 0, 0.0, why)
+        if inversion := worst([each for order, _ in orders for each in order.by_wall_clock]):
+            cause, effect = inversion
+            evidence = {
+                "why": f"By their vector clocks the first of these happened before the second. But the wall "
+                f"clock showed {clock_time(cause)} at the first and {clock_time(effect)} at the second, "
+                f"{duration(inversion.gap_ns)} earlier.",
+                "events": msgspec.to_builtins([cause.event, effect.event]),
+            }
+            return CheckRecord(
+                WALL_CLOCK_ORDER, "fail", len(events), 0.0, describe_inversion(inversion), evidence
+            )
+        if not any(order.spans_hosts for order, _ in orders):
+            why = "no event happened before one of another member, so no two clocks were compared"
+            return CheckRecord(WALL_CLOCK_ORDER, "unknown", 0, 0.0, why)
+        held = "no event is stamped earlier than one that happened before it"
+        return CheckRecord(WALL_CLOCK_ORDER, "pass", len(events), 0.0, held)

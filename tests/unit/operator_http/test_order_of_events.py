@@ -1,0 +1,77 @@
+"""A click on an event shows what happened before it, after it and concurrently."""
+
+from importlib.resources import files
+from pathlib import Path
+from string import Template
+
+import msgspec
+import pytest
+
+from faultlab.contract.clocks import Stamp
+from faultlab.contract.run import RunEvent
+from faultlab.sim.diagram import Headline, render
+from faultlab.sim.raft.words import SPEECH
+from faultlab.sim.trace import TraceEvent
+from faultlab_operator.report.page import page
+from faultlab_operator.report.sections import event_list
+
+from .browser import CHROMIUM, Browser
+from .example_lab import PREFIX, serving_example
+
+pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
+
+STAMPS = {
+    "cause": Stamp("a'", 1, {"a'": 1}),
+    "chosen": Stamp("b", 3, {"a'": 2, "b": 1}),
+    "elsewhere": Stamp("a'", 3, {"a'": 3}),
+    "effect": Stamp("a'", 5, {"a'": 4, "b": 2}),
+}
+CLICK = "[...document.querySelectorAll('button.event')].find(each => each.textContent === 'chosen')"
+
+
+async def _sides(chromium: Browser) -> list[str]:
+    last_words = (
+        "[...document.querySelectorAll('section.%s button')].map(b => b.lastChild.textContent).join()"
+    )
+    return [await chromium.run(last_words % side) for side in ("before", "concurrent", "after")]
+
+
+async def test_on_the_page_in_a_report_and_in_the_diagram(chromium: Browser, tmp_path: Path) -> None:
+    expected = ["cause", "elsewhere", "effect"]
+    async with serving_example() as lab:
+        lab.changes = [
+            {
+                "type": "mark",
+                "atMs": lab.until_ms,
+                "event": "Step",
+                "message": name,
+                "clocks": msgspec.to_builtins(stamp),
+            }
+            for name, stamp in STAMPS.items()
+        ]
+        await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/")
+        await chromium.until(f"!!{CLICK}")
+        await chromium.run(f"{CLICK}.click()")
+        assert await _sides(chromium) == expected
+
+    events = [RunEvent(1, "", "member", "Step", name, 0, clocks=stamp) for name, stamp in STAMPS.items()]
+    template = files("faultlab_operator.report").joinpath("assets", "page.html").read_text()
+    parts = dict.fromkeys(Template(template).get_identifiers(), "") | {"events": event_list(events)}
+    (tmp_path / "report.html").write_text(page("page.html", **parts))
+    await chromium.open((tmp_path / "report.html").as_uri())
+    await chromium.run(f"{CLICK}.click()")
+    assert await _sides(chromium) == expected
+
+    trace = [TraceEvent(at_ns=0, kind="started", member=member) for member in ("a'", "b")]
+    trace += [
+        TraceEvent(at_ns=10**6 * nth, kind="told", member=stamp.host, text=name, clocks=stamp)
+        for nth, (name, stamp) in enumerate(STAMPS.items(), 1)
+    ]
+    (tmp_path / "diagram.html").write_text(render(Headline("Run", "ok", {}), trace, SPEECH))
+    await chromium.open((tmp_path / "diagram.html").as_uri())
+    x, y = await chromium.run(
+        "(box => [box.left + x(2e6), box.top + lane(1) - 10])(canvas.getBoundingClientRect())"
+    )
+    for kind in ("mousePressed", "mouseReleased"):
+        await chromium.send("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+    assert await _sides(chromium) == expected
