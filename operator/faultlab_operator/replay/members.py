@@ -96,6 +96,8 @@ def _after(view: MemberView, event: RunEvent, is_led: bool) -> MemberView:
         leader = None
     elif event.type == "LeaderKnown":
         leader, role = event.leader, role or "follower"
+    elif event.type == "Follows":  # of hosted protocols, whose members keep their roles
+        leader = event.leader
     elif is_election(event):
         leader, role = event.leader or view.name, role or "leader"
     term = status.term if event.term is None else max(event.term, status.term or 0)

@@ -11,14 +11,20 @@ class Word(NamedTuple):
     pattern: str
     """A regular expression for all forms of the term."""
     meaning: str
+    among_liars: bool | None = None
+    """Whether the meaning holds only in a story about honest members, or only elsewhere; None: everywhere."""
 
 
 WORDS: Final = (
     Word("member", r"members?", "one of the servers that keep the same data"),
     Word("leader", r"leaders?|leads?|led|leading", "the member that puts all writes in order for the others"),
-    Word("primary", r"primary|master", "the server that accepts writes; the others copy it"),
+    Word("primary", r"primary|master", "the server that accepts writes; the others copy it", False),
+    Word("primary", r"primary", "the member that proposes the value; it may lie like any other", True),
     Word(
-        "elected", r"elected|elections?|votes?", "made leader by the votes of more than half of the members"
+        "elected",
+        r"elected|elections?|votes?",
+        "made leader by the votes of more than half of the members",
+        False,
     ),
     Word("term", r"terms?", "the number of an election; the leader with the highest one counts"),
     Word(
@@ -55,6 +61,27 @@ WORDS: Final = (
     Word("proposer", r"proposers?", "a member that suggests a value to the others"),
     Word("acceptor", r"acceptors?", "a member that votes on the value; more than half of them decide"),
     Word("cas", r"cas", "compare and set: writes a value only if it finds the one that it expects"),
+    Word("quorum", r"quorums?", "enough members to decide; any two quorums must share an honest one", True),
+    Word("view", r"views?", "the turn of one primary; a view change replaces it", True),
+    Word("fork", r"fork(s|ed)?", "honest members have decided different values", True),
+    Word("equivocate", r"equivocates?", "to sign different values for different members", True),
+    Word("wall clock", r"wall clocks?", "a machine's time of day, which may be wrong"),
+    Word(
+        "cause",
+        r"before (a cause|one of its causes)",
+        "an event that happened before another: at the same member, or with messages leading from it",
+    ),
+    Word(
+        "Lamport time",
+        r"Lamport time",
+        "a counter that travels with messages; it is larger at an effect than at its cause",
+    ),
+    Word(
+        "vector clock",
+        r"vector clocks?",
+        "a counter for each member; of two vectors, one is ahead in all or they are concurrent",
+    ),
+    Word("concurrent", r"events are concurrent", "neither of two events happened before the other"),
 )
 
 SERVICE_WORDS: Final = (
@@ -74,10 +101,10 @@ def explained(texts: Iterable[str], *, of_requests: bool = False) -> str:
     """A list of those words that the texts have, in the order in which a reader meets them."""
     # Names as demo-leader-0 are no words.
     text = " ".join(texts)
-    met = []
+    met, liars = [], re.search(r"\bhonest members?\b", text, re.IGNORECASE) is not None
     for word in SERVICE_WORDS if of_requests else WORDS:
         found = re.search(rf"(?<![\w-])(?:{word.pattern})(?![\w-])", text, re.IGNORECASE)
-        if found:
+        if found and word.among_liars in (None, liars):
             met.append((found.start(), word))
     if not met:
         return ""

@@ -60,6 +60,7 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
     summary, service = summarize(verdict), verdict.service
     numbers = tiles(verdict, unequal) if service is None else service_tiles(verdict, service)
     description = str(run.record.spec.get("description") or "")
+    cells = [cell for each in verdict.tables if not each.folded for row in each.rows for cell in row]
     parts = {
         "title": html.escape(str(run.record.spec.get("title") or verdict.scenario)),
         "scenario": html.escape(verdict.scenario),
@@ -71,7 +72,14 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         "story": "".join(f"<li>{html.escape(sentence)}</li>" for sentence in verdict.story),
         "description": html.escape(description),
         "words": explained(
-            [*summary, description, *verdict.story, numbers, *(check.name for check in verdict.checks)],
+            [
+                *summary,
+                description,
+                *verdict.story,
+                numbers,
+                *(check.name for check in verdict.checks),
+                *cells,
+            ],
             of_requests=service is not None,
         ),
         "tiles": numbers,

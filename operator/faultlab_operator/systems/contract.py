@@ -137,6 +137,8 @@ class LoadProfile(NamedTuple):
     """The pause before the final read, in which replicas converge. The phase has time for up to 15 s."""
     defers_writes: bool = False
     """The system refuses writes on purpose until a fault begins, so the warm-up does not wait for one."""
+    asks_every_member: bool = False
+    """Each operation goes to all members, so the story blames none of them for a failure."""
 
 
 DEFAULT_PROFILE = LoadProfile()

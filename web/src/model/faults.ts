@@ -31,6 +31,7 @@ export function describeFault(fault: Fault, system?: System): string {
   const { members = [], makes } = fault;
   const be = members.length > 1 ? "are" : "is";
   if (members.length && makes?.endsWith("ed") && !makes.includes(" ")) return `${names(members)} ${be} ${makes}${TRIGGER.exec(fault.does ?? "")?.[0] ?? ""}`;
+  if (members.length && makes === "lying") return `${names(members)} ${be} lying${TRIGGER.exec(fault.does ?? "")?.[0] ?? ""}`;
   const others = members.length && !makes ? otherSide(fault) : [];
   if (others.length) {
     const bridges = system?.members?.map((one) => one.name).filter((name) => !members.includes(name) && !others.includes(name));

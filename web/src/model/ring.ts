@@ -36,13 +36,14 @@ export function rows(parts: readonly (string | undefined)[], width: number): Pla
   return { members, clients: [], radius: Math.min(19, step * 0.36), height: row * names.length, titles };
 }
 
-export function plan(members: number, clients: number, width: number): Plan {
+/** `margin`: the room for half of a label at the sides. */
+export function plan(members: number, clients: number, width: number, margin = 56): Plan {
   const wide = width >= WIDE;
   const radius = Math.max(15, Math.min(32, (members > 2 ? 230 : 260) / Math.max(members, 5)));
   const top = clients && !wide ? 84 : 0;
   const left = clients && wide ? 150 : 0;
   const height = (members <= 1 ? 190 : members <= 3 ? 330 : 400) + top;
-  const across = Math.min(290, (width - left) / 2 - 56);
+  const across = Math.min(290, (width - left) / 2 - margin);
   const down = (height - top) / 2 - 66;
   const middle = { x: left + (width - left) / 2, y: top + (height - top) / 2 - 6 };
   const ring = Array.from({ length: members }, (_, index) => {

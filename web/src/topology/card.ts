@@ -1,6 +1,7 @@
 /** One system: its picture with the leader, the active faults, and its load distribution. */
 
 import { el, say, set, show } from "../ui/dom.ts";
+import { fork, isByzantine } from "../model/decisions.ts";
 import { describeFault } from "../model/faults.ts";
 import { isLeader } from "../model/history.ts";
 import { hasReplicas } from "../model/lag.ts";
@@ -23,6 +24,7 @@ export class SystemCard {
       ([kind, text = ""]) => el("span", { class: `dot ${kind}` }, text)),
     el("span", {}, "In the circle: the term. Boxes: the newest entries of the log, filled once decided."));
   readonly #replicaLegend = el("p", { class: "legend", hidden: true }, "In the circle: the keys that a member stores. Amber: it is behind.");
+  readonly #viewLegend = el("p", { class: "legend", hidden: true }, "In the circle: the view. The crown: its primary, which proposes the value.");
   readonly #help = new Help();
   readonly #spread = el("div", { class: "spread" });
   readonly #load = el("a", { hidden: true }, "Its load in Locust");
@@ -32,7 +34,7 @@ export class SystemCard {
     this.root = el(
       "section", { class: "card system", "aria-label": `${name} in ${namespaceOf(id)}` },
       el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${namespaceOf(id)}`)), this.#status), this.#faults, this.topology.root,
-      this.#legend, this.#replicaLegend, this.#load, this.#spread, this.#help.root,
+      this.#legend, this.#replicaLegend, this.#viewLegend, this.#load, this.#spread, this.#help.root,
     );
   }
 
@@ -47,9 +49,12 @@ export class SystemCard {
     // Cut off, it cannot know better, and may go on answering clients.
     const others = leads && system.members?.filter((one) => one.reachable && isLeader(one.role) && one.name !== system.leader).map((one) => one.name);
     if (others && others.length) alarms.push(`${leads}, and ${others.join(", ")} still ${others.length > 1 ? "believe they lead" : "believes it leads"}${isSharded(system) ? " the directory" : ""}`);
+    const forked = fork(state.decisions.get(id));
+    if (forked) alarms.push(forked);
     say(this.#status, alarms.join(", ") || leads || system.message || (roles ? leadership(system) : system.ready ? "Ready" : "Starting"));
     set(this.#status, "class", `status${!alarms.length && (leads || system.ready) ? "" : " bad"}`);
-    this.#legend.hidden = !roles;
+    this.#legend.hidden = !roles || isByzantine(system);
+    this.#viewLegend.hidden = !isByzantine(system);
     this.#replicaLegend.hidden = roles || !hasReplicas(state, system);
     const faults = standing(state, id);
     show(this.#faults, JSON.stringify([faults.map((one) => one.id), Math.floor(atMs / 1000)]), () =>

@@ -1,6 +1,7 @@
 /** What a system's picture shows, for somebody who has never heard of any of this. */
 
 import type { System } from "../model/contract.ts";
+import { isByzantine } from "../model/decisions.ts";
 import { el, show } from "../ui/dom.ts";
 import { isLeader } from "../model/history.ts";
 import { hasReplicas } from "../model/lag.ts";
@@ -36,6 +37,11 @@ const TOPICS = {
     "Each circle is a member: a server with copies of the data. There is no single leader, so any member accepts reads and writes.",
     "Nothing gets through where a line is red. A member that misses writes falls behind, and others may keep those writes to hand them over later.",
   ],
+  liars: [
+    "Each circle is a member. Together they decide one value, once, although some of them may lie. The primary (the crown) proposes the value, and all members sign their votes.",
+    "A member decides when a quorum has voted for the same value: three of four. Any two quorums share two members, so with one liar they share an honest one, who never votes for two values.",
+    "If a decision takes too long, the members move to the next view, which has another primary. With too many liars, or too small a quorum, honest members can decide different values: a fork.",
+  ],
   group: ["Each circle is a member: one of the servers that do this together. Nothing gets through where a line is red."],
 };
 
@@ -43,6 +49,7 @@ function topic(state: State, system: System): keyof typeof TOPICS {
   if (isSharded(system)) return "shards";
   if (state.holds.has(system.id) || system.members?.some((member) => member.part)) return "locks";
   if (system.kind === "ReplicatedStore") return "standbys";
+  if (isByzantine(system)) return "liars";
   if (hasTerms(system)) return "leader";
   if (hasReplicas(state, system)) return "replicas";
   return system.members?.some((member) => isLeader(member.role)) ? "primary" : "group";

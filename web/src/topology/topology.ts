@@ -1,6 +1,7 @@
 /** One system as a picture: who leads, who hears whom, what was done to whom. */
 
 import type { Change, Fault, Hold, Load, LogEnds, Member, System } from "../model/contract.ts";
+import { isByzantine } from "../model/decisions.ts";
 import { Dots } from "./dots.ts";
 import { rem, say, set, svg } from "../ui/dom.ts";
 import { strikes } from "../model/faults.ts";
@@ -40,6 +41,7 @@ const BOX = 7;
 const COMPACT = new Intl.NumberFormat("en", { notation: "compact" });
 /** From this width on there is room for longer names in rows. */
 const ROOMY = 640;
+const LONGEST_VALUE = 17;
 const OTHER_BADGE = "M0,-5.5 V1.5 M0,5 V5.5";
 
 export class Topology {
@@ -157,7 +159,8 @@ export class Topology {
     this.#cutKey = "";
     this.#parted = members.some((one) => one.part);
     const parted = this.#parted && rows(members.map((one) => one.part), this.#width);
-    this.#plan = parted || plan(members.length, this.#loads.length, this.#width);
+    const margin = isByzantine(this.#system) ? 84 : Math.min(84, Math.max(56, ...members.map((one) => one.name.length * 4.6)));
+    this.#plan = parted || plan(members.length, this.#loads.length, this.#width, margin);
     const { height, radius } = this.#plan;
     set(this.root, "class", `topology${parted ? " parted" : ""}`);
     set(this.root, "viewBox", `0 0 ${this.#width} ${height}`);
@@ -238,7 +241,9 @@ export class Topology {
   #member(member: Member, faults: readonly Fault[], state: State, atMs: number): void {
     const drawn = this.#members.get(member.name);
     if (!drawn) return;
-    const { role, term, reachable } = member;
+    const { term, reachable } = member;
+    const role = isByzantine(this.#system) && this.#system?.leader === member.name ? "primary" : member.role;
+    const decided = state.decisions.get(this.id)?.[member.name]?.value;
     const leads = isLeader(role);
     const stale = leads && this.#system?.leader !== undefined && this.#system.leader !== member.name;
     const made = faults.find((fault) => fault.makes && strikes(fault, member.name, atMs))?.makes;
@@ -257,8 +262,9 @@ export class Topology {
     const what = held ? `holds ${held.lock}` : this.#parted && reachable ? "" : !reachable ? "no answer" : stale ? "believes it leads" : does || (member.ready ? "ready" : "");
     const far = behind ? `${count(behind)} behind` : entries === undefined ? "" : `#${entries}`;
     const pending = reachable && !made ? backlog(ends) : "";
-    say(drawn.role, pending || [made ?? what, far].filter(Boolean).join(" · "));
-    const details = [what, made, keys && `${keys} keys`, pending, term === undefined ? "" : `term ${term}`, entries === undefined ? "" : `log up to ${entries}`];
+    const value = decided && decided.length > LONGEST_VALUE ? `${decided.slice(0, LONGEST_VALUE - 1)}…` : decided;
+    say(drawn.role, pending || [made ?? (value && reachable ? `decided ${value}` : what), far].filter(Boolean).join(" · "));
+    const details = [what, made, decided && `decided ${decided}`, keys && `${keys} keys`, pending, term === undefined ? "" : `term ${term}`, entries === undefined ? "" : `log up to ${entries}`];
     set(drawn.group, "aria-description", `${member.name}: ${details.filter(Boolean).join(", ")}`);
     if (drawn.badge.dataset.made === (made ?? "")) return;
     drawn.badge.dataset.made = made ?? "";

@@ -8,9 +8,9 @@ import { el } from "../ui/dom.ts";
 export const HINT = "Click a member's event to see what happened before it, after it and concurrently.";
 const LISTED = 7;
 const SIDES: readonly (readonly [Side, string, string])[] = [
-  ["before", "Happened before it", "Its member had done or heard of these, so they may have caused it."],
+  ["before", "Happened before it", "Messages lead from these to it, so they may have caused it."],
   ["concurrent", "Concurrent with it", "Neither could know of the other, whichever came first."],
-  ["after", "Happened after it", "Their members had done or heard of it, so it may have caused them."],
+  ["after", "Happened after it", "Messages lead from it to these, so it may have caused them."],
 ];
 
 const wall = ({ wallTime }: Stamp): string => wallTime?.slice(11, 23) ?? "";
@@ -26,7 +26,7 @@ export function showOrder(first: Mark, marks: () => readonly Mark[], time: (ms: 
         misleads(chosen.clocks, side, mark.clocks)
           && el("b", {}, ` · its wall clock says ${side === "before" ? "later" : "earlier"}: ${wall(mark.clocks)}`)));
 
-  const choose = (chosen: Stamped): void => {
+  const choose = (chosen: Stamped, listed = LISTED): void => {
     const { clocks } = chosen;
     const found = sides(chosen, marks());
     const restarted = found.concurrent.some((mark) => memberOf(mark.clocks.host) === memberOf(clocks.host));
@@ -38,8 +38,9 @@ export function showOrder(first: Mark, marks: () => readonly Mark[], time: (ms: 
       el("div", { class: "sides" }, ...SIDES.map(([side, heading, meaning]) =>
         el("section", { class: side },
           el("h3", {}, `${heading}: ${found[side].length}`),
-          el("p", { class: "hint" }, meaning, found[side].length > LISTED && ` The nearest ${LISTED}:`),
-          el("ol", {}, ...nearest(chosen, side, found[side], LISTED).map((mark) => item(chosen, side, mark)))))),
+          el("p", { class: "hint" }, meaning, found[side].length > listed && ` The nearest ${listed}:`),
+          el("ol", {}, ...nearest(chosen, side, found[side], listed).map((mark) => item(chosen, side, mark))),
+          found[side].length > listed && el("button", { type: "button", class: "more", click: () => choose(chosen, listed * 5) }, "Show more")))),
       el("p", { class: "hint" },
         "The clocks count every event and every message between members. What a client carries from one member to another is not seen.",
         restarted && " A member that restarts begins with new clocks, so events of its two processes can seem concurrent."),

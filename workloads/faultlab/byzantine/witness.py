@@ -54,9 +54,10 @@ class Witness(Replica):
             lie = contradiction(earlier, statement)
             if lie and self.would_accuse(member) and lie not in self.evidence.setdefault(member, {}):
                 self.evidence[member][lie] = [str(earlier), str(statement)]
+                signed = f"{earlier} and {statement}".replace(f", by {member})", ")")
                 self.tell(
                     "LieProven",
-                    f"proves that {member} lies ({lie}): it signed {earlier} and {statement}",
+                    f"proves that {member} lies ({lie}): it signed {signed}",
                     detail=f"{member} {lie}",
                 )
         super().record(statement)

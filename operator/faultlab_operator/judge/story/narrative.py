@@ -135,6 +135,7 @@ def _chapter(run: RecordedRun, lasting: Sequence[Operation], whole: Window, lead
     outage_ns = gap.length_ns if gap is not None and gap.length_ns >= PAUSE_NS else 0
     members = (*record.members.get(record.under_load, ()), *record.passing.get(record.under_load, ()))
     sides = describe_sides(fault, members, run.operations, window, partial=window != whole)
+    sides = "" if record.load_profile.asks_every_member else sides
     writes = ""
     if gap is not None and outage_ns:
         writes = f"{describe_outage(gap, writes_lost=bool(run.gone))}."

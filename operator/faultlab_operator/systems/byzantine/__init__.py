@@ -26,8 +26,7 @@ SYSTEM: Final = group_system(ByzantineGroup, plan, endpoints="member")._replace(
     },
     lies=LIES,
     leader_title="primary",
-    # Each operation goes to every member.
     load_profile=lambda spec: LoadProfile(
-        min_operations_per_fault=50, defers_writes=bool(spec.get("waitForLie"))
+        min_operations_per_fault=50, defers_writes=bool(spec.get("waitForLie")), asks_every_member=True
     ),
 )

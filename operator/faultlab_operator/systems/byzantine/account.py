@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from faultlab.contract.byzantine_quorums import safe_quorum, tolerated
 from faultlab.contract.run import RunEvent, TableRecord
 from faultlab_operator.common.formatting import names
-from faultlab_operator.systems.contract import Account, Finding, SystemRun
+from faultlab_operator.systems.contract import Account, Finding, Sentence, SystemRun
 
 
 def _by_member(events: Sequence[RunEvent], kind: str) -> dict[str, list[RunEvent]]:
@@ -58,18 +58,29 @@ def account(run: SystemRun) -> Account:
         headline = f"The group forked: {_who(camps[0])} decided one value, and {_who(camps[1])} another."
     story = [headline, *_explanations(run, camps, liars)]
     tables = (_decisions(run.events), _evidence(run.events), _sizes(run.settings, len(liars)))
-    return Account(story=tuple(story), headline=(headline,), tables=tuple(t for t in tables if t.rows))
+    waits = Sentence(0, "Until a member lied, the group refused all proposals on purpose (waitForLie).")
+    return Account(
+        story=tuple(story),
+        headline=(headline,),
+        tables=tuple(each for each in tables if each.rows),
+        timed=(waits,) if run.settings.get("waitForLie") else (),
+    )
 
 
 def _explanations(run: SystemRun, camps: Sequence[Sequence[RunEvent]], liars: Sequence[str]) -> Iterator[str]:
-    if run.settings.get("waitForLie"):
-        yield "The first proposals failed on purpose: the group saved its decision for the lie (waitForLie)."
     accepted = {(each.term, each.detail) for each in run.events if each.type == "Accepted"}
     if len(accepted) > len({view for view, _ in accepted}):
         yield "The primary, the member that proposes, sent different values to different members."
     if any(each.type == "ViewChanged" for each in run.events):
         yield "Members waited in vain for a decision, and asked for the next primary (a view change)."
     if len(camps) < 2:
+        misled = [
+            member
+            for member, own in _by_member(run.events, "Accepted").items()
+            if member not in liars and any(each.detail != camps[0][0].detail for each in own)
+        ]
+        if misled:
+            yield f"{names(misled)} had accepted another value, but no quorum committed that one."
         return
     shared = sorted(set(_signers(camps[0][0])) & set(_signers(camps[1][0])))
     if shared and set(shared) <= set(liars):
@@ -95,7 +106,9 @@ def _decisions(events: Sequence[RunEvent]) -> TableRecord:
         )
         for member in sorted({*lies, *accepted, *decided})
     ]
-    return TableRecord("Who decided what", ("member", "accepted", "decided", "on the votes of"), tuple(rows))
+    return TableRecord(
+        "Who decided what", ("member", "accepted", "decided", "on the votes of members"), tuple(rows)
+    )
 
 
 def _evidence(events: Sequence[RunEvent]) -> TableRecord:
