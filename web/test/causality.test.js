@@ -7,6 +7,7 @@ const chosen = mark("5", "a@1", 5, { "a@1": 3, "b@1": 2 });
 const marks = [
   mark("9", "b@1", 1, { "b@1": 1 }), mark("1", "a@1", 2, { "a@1": 2 }), mark("2", "b@1", 3, { "b@1": 3 }), { ...chosen },
   mark("7", "b@1", 7, { "a@1": 4, "b@1": 4 }), mark("elsewhere", "c@1", 1, { "c@1": 1 }, "t"), { message: "fault", of: "s" },
+  mark("an earlier system of this name", "a@0", 4, { "a@0": 2, "b@0": 2 }),
 ];
 
 test("the other events of the system fall on three sides", () => {

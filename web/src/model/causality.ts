@@ -10,11 +10,22 @@ const knows = (later: Stamp, earlier: Stamp): boolean => step(earlier) <= (later
 
 export const memberOf = (host: string): string => host.split("@")[0] ?? host;
 
+/** Leaves out the events of an earlier system of the same name: no message links their hosts with this one. */
+function linked(host: string, marks: readonly Stamped[]): Stamped[] {
+  const hosts = new Set([host]);
+  const touches = ({ clocks }: Stamped): boolean => Object.keys(clocks.vector).some((one) => hosts.has(one));
+  for (let before = 0; before < hosts.size; ) {
+    before = hosts.size;
+    for (const mark of marks) if (touches(mark)) Object.keys(mark.clocks.vector).forEach((one) => hosts.add(one));
+  }
+  return marks.filter(touches);
+}
+
 /** The other events of the chosen one's system, each side in the order of Lamport time. */
 export function sides(chosen: Stamped, marks: readonly Mark[]): Record<Side, Stamped[]> {
   const found: Record<Side, Stamped[]> = { before: [], concurrent: [], after: [] };
   const others = marks.filter((mark): mark is Stamped => !!mark.clocks && mark.of === chosen.of);
-  for (const mark of others.sort((a, b) => a.clocks.lamport - b.clocks.lamport)) {
+  for (const mark of linked(chosen.clocks.host, others).sort((a, b) => a.clocks.lamport - b.clocks.lamport)) {
     const [before, after] = [knows(chosen.clocks, mark.clocks), knows(mark.clocks, chosen.clocks)];
     if (!(before && after)) found[before ? "before" : after ? "after" : "concurrent"].push(mark);
   }

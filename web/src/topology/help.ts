@@ -39,7 +39,7 @@ const TOPICS = {
   ],
   liars: [
     "Each circle is a member. Together they decide one value, once, although some of them may lie. The primary (the crown) proposes the value, and all members sign their votes.",
-    "A member decides when a quorum has voted for the same value: three of four. Any two quorums share two members, so with one liar they share an honest one, who never votes for two values.",
+    "A member decides when a quorum has voted for the same value. In a group of four that is three, so any two quorums share two members: with one liar, at least one is honest and never votes for two values.",
     "If a decision takes too long, the members move to the next view, which has another primary. With too many liars, or too small a quorum, honest members can decide different values: a fork.",
   ],
   group: ["Each circle is a member: one of the servers that do this together. Nothing gets through where a line is red."],

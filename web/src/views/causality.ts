@@ -5,7 +5,7 @@ import type { Side, Stamped } from "../model/causality.ts";
 import type { Mark, Stamp } from "../model/contract.ts";
 import { el } from "../ui/dom.ts";
 
-export const HINT = "Click a member's event to see what happened before it, after it and concurrently.";
+export const HINT = "Click an underlined event to see what happened before it, after it and concurrently.";
 const LISTED = 7;
 const SIDES: readonly (readonly [Side, string, string])[] = [
   ["before", "Happened before it", "Messages lead from these to it, so they may have caused it."],

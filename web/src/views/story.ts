@@ -56,7 +56,7 @@ export class Story {
     }
     const last = recent[0];
     this.#marks = marks;
-    this.#hint.hidden = !recent.some((mark) => mark.clocks);
+    this.#hint.hidden = !recent.find((mark) => mark.member)?.clocks;
     const words = (mark: Mark): HTMLElement => {
       const text = el("span", {}, located(mark.message, mark.of, this.named));
       const click = (): void => showOrder(mark, () => this.#marks, (ms) => moment(ms, zeroMs, 3));
