@@ -44,6 +44,7 @@ EXTENDED = frozenset(
         "redis-power-failure",
         "raft-leader-lies",
         "raft-lossy-network",
+        "timestamps-mislead",
     }
 )
 """One of each further family, which `make extended` runs."""

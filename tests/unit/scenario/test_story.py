@@ -92,6 +92,21 @@ def test_a_healthy_leader_that_is_deposed_after_the_heal_is_reported(tmp_path: P
     assert "demo-0 became leader again 800 ms after the fault ended." in story
 
 
+def test_a_leader_that_hands_over_after_the_heal_was_not_deposed(tmp_path: Path) -> None:
+    made = sample()
+    alone, rest = ("demo-4",), MEMBERS[:4]
+    made.change(
+        faults=(msgspec.structs.replace(made.record.faults[0], cut_edges=edges(alone, rest), cut_off=alone),)
+    )
+    made.events = [event for event in made.events if event.time_ns is None or event.time_ns < 0]
+    made.say("ElectionStarted", HEALED_AT + MS, subject="demo-4", term=9, detail="transfer", incarnation="a")
+    made.say("RoleChanged", HEALED_AT + 2 * MS, subject="demo-0", term=9, role="follower", incarnation="a")
+    made.say("LeaderElected", HEALED_AT + 3 * MS, subject="demo-4", term=9, incarnation="a")
+    story = "\n".join(judged(made, tmp_path).story)
+    assert "demo-0 then handed over of its own accord." in story
+    assert "had to step down" not in story
+
+
 def test_groups_are_only_reported_where_the_cut_makes_some() -> None:
     members = MEMBERS
     assert Reachability(members, ()).groups() == (members,)

@@ -114,7 +114,7 @@ class Recorder:
             self._flush()
         if self._sink is not None:
             clocks = self.clocks.get(member) if kind in _STEPS else None
-            stamp = clocks and Stamp(member, *clocks.tick())
+            stamp = None if clocks is None else Stamp(member, *clocks.tick())
             self._sink(
                 TraceEvent(
                     at_ns=self._loop.now, kind=kind, member=member, other=other, clocks=stamp, **fields
@@ -143,7 +143,7 @@ class Recorder:
                     number=number,
                     text=str(channel),
                     data=data,
-                    clocks=clocks and clocks.now(),
+                    clocks=None if clocks is None else clocks.now(),
                 )
             )
 

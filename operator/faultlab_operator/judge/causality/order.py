@@ -70,10 +70,10 @@ class Order:
         }
 
     def _inversions(self, time: Callable[[Stamped], int], *, ties: bool) -> list[Inversion]:
-        latest = {
-            host: list(accumulate(own, lambda before, each: max(each, before, key=time)))
-            for host, own in self._by_host.items()
-        }
+        def later(before: Stamped, each: Stamped) -> Stamped:
+            return max(each, before, key=time)
+
+        latest = {host: list(accumulate(own, later)) for host, own in self._by_host.items()}
         found = []
         for effect in self.events:
             causes = [latest[host][count - 1] for host, count in self._past(effect).items() if count]
