@@ -134,12 +134,13 @@ def _marks(time_axis: TimeAxis, below: float, *, named: bool) -> list[str]:
             continue
         x = time_axis.x(mark.at_s)
         parts.append(element("line", class_="mark", x1=x, x2=x, y1=TOP, y2=below))
-        row = next((row for row, free in enumerate(free_from) if free <= x), None)
+        width = LETTER * len(mark.label)
+        fits = x + width < WIDTH - RIGHT
+        left = x if fits else x - width
+        row = next((row for row, free in enumerate(free_from) if free <= left), None)
         if not named or row is None:
             continue
-        width = LETTER * len(mark.label)
-        free_from[row] = x + width + 12
-        fits = x + width < WIDTH - RIGHT
+        free_from[row] = left + width + 12
         place = {"x": x + 5 if fits else x - 5, "y": TOP + 12 + 15 * row}
         anchor = "start" if fits else "end"
         parts.append(element("text", mark.label, class_="mark-label", text_anchor=anchor, **place))

@@ -54,10 +54,9 @@ class Witness(Replica):
             lie = contradiction(earlier, statement)
             if lie and self.would_accuse(member) and lie not in self.evidence.setdefault(member, {}):
                 self.evidence[member][lie] = [str(earlier), str(statement)]
-                signed = f"{earlier} and {statement}".replace(f", by {member})", ")")
                 self.tell(
                     "LieProven",
-                    f"proves that {member} lies ({lie}): it signed {signed}",
+                    f"proves that {member} lies ({lie}): it signed {earlier} and {statement}",
                     detail=f"{member} {lie}",
                 )
         super().record(statement)
