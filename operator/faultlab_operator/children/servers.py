@@ -25,7 +25,7 @@ class Server(NamedTuple):
     """The server has the clients, and the member beside it only manages it. The server then takes the client
     port and is the first container, which faults hit. Both have the same mounts and the same user."""
     files: Mapping[str, str] = {}
-    """Text files by name, which a server in front finds in /config."""
+    """Text files by name, which the server finds in /config."""
     resources: Resources | None = None
     """None: the same as a member's."""
 
@@ -39,6 +39,9 @@ def with_server(pod: Object, server: Server, *, keep_member: bool) -> Object:
         and server.port in {port["containerPort"] for port in member["ports"]}
     ):
         raise ValueError(f"the member listens on port {server.port}: give {server.image} another one")
+    volumes = (*_VOLUMES, "config") if server.files else _VOLUMES
+    # A pod that has none of its Service's named ports is no endpoint, and so has no name.
+    port = "server" if keep_member else "client"
     user = {} if server.user is None else {"runAsUser": server.user, "runAsGroup": server.user}
     container = {
         **{field: member[field] for field in ("imagePullPolicy", "resources", "terminationMessagePolicy")},
@@ -46,10 +49,10 @@ def with_server(pod: Object, server: Server, *, keep_member: bool) -> Object:
         "image": server.image,
         "command": list(server.command),
         "env": [*member["env"], *({"name": name, "value": value} for name, value in server.env.items())],
-        "ports": [{"name": "server", "containerPort": server.port, "protocol": "TCP"}],
+        "ports": [{"name": port, "containerPort": server.port, "protocol": "TCP"}],
         "securityContext": CONTAINER_SECURITY | user,
-        "readinessProbe": {"tcpSocket": {"port": "server"}, "periodSeconds": 1, "failureThreshold": 2},
-        "volumeMounts": [mount for mount in member["volumeMounts"] if mount["name"] in _VOLUMES],
+        "readinessProbe": {"tcpSocket": {"port": port}, "periodSeconds": 1, "failureThreshold": 2},
+        "volumeMounts": [mount for mount in member["volumeMounts"] if mount["name"] in volumes],
     }
     if server.resources is not None:
         container["resources"] = resources(server.resources)
@@ -57,7 +60,7 @@ def with_server(pod: Object, server: Server, *, keep_member: bool) -> Object:
         return _in_front(pod, container, user)
     if keep_member:
         return pod | {"containers": [member, container]}
-    return pod | {"containers": [container], "volumes": [v for v in pod["volumes"] if v["name"] in _VOLUMES]}
+    return pod | {"containers": [container], "volumes": [v for v in pod["volumes"] if v["name"] in volumes]}
 
 
 def _in_front(pod: Object, server: Object, user: Object) -> Object:
