@@ -13,9 +13,9 @@ from pydantic import ValidationError
 from faultlab.contract.observatory import Change
 from faultlab.contract.run import VerdictDocument
 from faultlab_operator.common.formatting import duration
+from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import write_gaps
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.story.availability import PAUSE_NS
 from faultlab_operator.report import charts
 from faultlab_operator.report.embedded_replay import embed_replay
 from faultlab_operator.report.formatting import milliseconds, number, share
@@ -26,6 +26,7 @@ from faultlab_operator.report.service import LEGEND, RequestCharts, recovery_in_
 from faultlab_operator.report.time_axis import TimeAxis
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.contract import OUTAGE_MS
 
 RESERVE = 500_000
 """Bytes of a page for what it has beside charts and replays: style, script, settings, heat maps."""
@@ -248,7 +249,7 @@ def _numbers(judged: Judged) -> list[tuple[str, str]]:
     if verdict.service is not None:
         return [("verdict", verdict.verdict), ("recovery", recovery_in_words(verdict.service))]
     lengths = (gap.length_ns for gap in write_gaps(judged.run.operations))
-    stalled_ns = sum(length for length in lengths if length >= PAUSE_NS)
+    stalled_ns = sum(length for length in lengths if length >= OUTAGE_MS * NS_PER_MS)
     return [
         ("verdict", verdict.verdict),
         ("failover", milliseconds(verdict.failover_ms)),

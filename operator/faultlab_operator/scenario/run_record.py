@@ -50,7 +50,13 @@ def run_record(
     names = names_of(systems_of(scenario))
     members = {names[key]: SYSTEMS[key.kind].members(manifests[key]) for key in names if key in manifests}
     loaded = loaded_system(scenario)
-    under_load = None if loaded is None else members.get(names[loaded], ())
+    sides = {}
+    if loaded is not None:
+        under_load, serves = members.get(names[loaded], ()), SYSTEMS[loaded.kind].serves_clients
+        sides = {
+            fault.name: tuple(side for side in client_sides(fault, under_load) if any(map(serves, side)))
+            for fault in faults
+        }
     return RunRecord(
         scenario=scenario.metadata.name,
         namespace=scenario.metadata.namespace,
@@ -68,9 +74,7 @@ def run_record(
         },
         kinds={names[key]: key.kind for key in names},
         existing=tuple(names[key] for key in external_systems(scenario)),
-        client_sides={}
-        if under_load is None
-        else {fault.name: client_sides(fault, under_load) for fault in faults},
+        client_sides=sides,
         reasons=progress.reasons,
         load_started_at=load.started_at,
         history_complete=load.history_complete,

@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 
 KEY_VALUE_PROTOCOLS = frozenset({"faultlab", "sharded", "hosted", "redis", "redis-cluster", "etcd"})
 """The values of `System.speaks` for which the page can read and write a key."""
-
+OUTAGE_MS = 250
+"""The shortest gap between successful writes that counts as an outage under an ordinary load."""
 
 ResourceT = TypeVar("ResourceT", bound=Resource)
 
@@ -139,6 +140,8 @@ class LoadProfile(NamedTuple):
     """The system refuses writes on purpose until a fault begins, so the warm-up does not wait for one."""
     asks_every_member: bool = False
     """Each operation goes to all members, so the story blames none of them for a failure."""
+    outage_ms: int = OUTAGE_MS
+    """A shorter gap between successful writes is not reported as an outage. Light loads have longer gaps."""
 
 
 DEFAULT_PROFILE = LoadProfile()
@@ -251,3 +254,5 @@ class System(NamedTuple, Generic[ResourceT]):
     """Whether members detect any corruption of their stored data. Only then may a nemesis flip bits."""
     lies: Mapping[str, LieEvidence] = {}
     """The lies that a fault can make its members tell, each with its proof."""
+    serves_clients: Callable[[str], bool] = lambda _: True
+    """Whether a member, by name, is among a load's endpoints. A side of a cut without one needs no load."""

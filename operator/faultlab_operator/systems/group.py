@@ -63,4 +63,5 @@ def group_system(resource: type[GroupT], plan: Callable[[Any], Plan], *, endpoin
         places=places,
         voters=voters,
         images=images,
+        serves_clients=lambda member: member.rpartition("-")[0].endswith(f"-{endpoints}"),
     )

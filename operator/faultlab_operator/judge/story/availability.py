@@ -2,16 +2,11 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from typing import Final
 
 from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import UNEQUAL, Operation
 from faultlab_operator.common.formatting import counted, duration, names, seconds
-from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window, invoked_within
-
-PAUSE_NS: Final = 250 * NS_PER_MS
-"""A shorter gap between successful writes is not reported as an outage."""
 
 
 def is_unequal_cas(operation: Operation) -> bool:

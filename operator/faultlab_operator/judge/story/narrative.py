@@ -11,12 +11,13 @@ from faultlab.contract.run import FaultRecord
 from faultlab.history.operations import Operation
 from faultlab.history.totals import totals
 from faultlab_operator.common.formatting import duration, names, was
+from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window, invoked_within, longest_write_gap
 from faultlab_operator.judge.leadership import leadership_periods, leading
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import staleness
 from faultlab_operator.judge.reachability import leader_title, reachability_during, system_hit_by
-from faultlab_operator.judge.story.availability import PAUSE_NS, describe_outage, describe_sides
+from faultlab_operator.judge.story.availability import describe_outage, describe_sides
 from faultlab_operator.judge.story.faults import describe_fault, describe_restarts
 from faultlab_operator.judge.story.leadership import Leadership
 from faultlab_operator.judge.story.lost_writes import describe_stale_reads, explain_lost_writes
@@ -132,7 +133,8 @@ def _chapter(run: RecordedRun, lasting: Sequence[Operation], whole: Window, lead
     sentences = [*describe_fault(fault, record, whole), *leaders.during()]
     lasting = lasting if record.has_load else ()
     gap = longest_write_gap(lasting, window)
-    outage_ns = gap.length_ns if gap is not None and gap.length_ns >= PAUSE_NS else 0
+    least_ns = record.load_profile.outage_ms * NS_PER_MS
+    outage_ns = gap.length_ns if gap is not None and gap.length_ns >= least_ns else 0
     members = (*record.members.get(record.under_load, ()), *record.passing.get(record.under_load, ()))
     sides = describe_sides(fault, members, run.operations, window, partial=window != whole)
     sides = "" if record.load_profile.asks_every_member else sides
@@ -160,7 +162,7 @@ def _chapter(run: RecordedRun, lasting: Sequence[Operation], whole: Window, lead
             if leaders.elected_later
             else None
         )
-        if later is not None and later.length_ns >= PAUSE_NS:
+        if later is not None and later.length_ns >= least_ns:
             text = f"{describe_outage(later, writes_lost=bool(run.gone))}."
             sentences.append(Sentence(later.end_ns, text))
     result = writes if outage_ns else sides or writes
