@@ -156,7 +156,7 @@ def _record(fault: FaultResource) -> FaultRecord:
         action=action if isinstance(action, str) else "",
         restarts={each.name: each.count for each in status.restarts},
         nth=getattr(fault.spec, "nth", None) or 1,
-        kept_down=getattr(fault.spec, "keeps_down", True),
+        kept_down=getattr(fault.spec, "down_until_heal", True),
         restart_cause=fault.spec.restart_cause,
         measured=status.measured or "",
         gaps=tuple(FaultGap(gap.number, gap.started_at, gap.ended_at) for gap in status.gaps),

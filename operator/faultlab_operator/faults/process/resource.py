@@ -76,6 +76,13 @@ class ProcessFaultSpec(MomentSpec):
         return self.every is None and self.restart_after is None
 
     @property
+    def down_until_heal(self) -> bool:
+        """Whether a killed member does not run again before the fault ends."""
+        return self.keeps_down or (
+            self.restart_after is not None and self.restart_after.ms >= self.duration.ms
+        )
+
+    @property
     def lasts(self) -> Duration:
         """A pause is over when its member goes on."""
         return self.restart_after or self.duration if self.action == "pause" else self.duration
