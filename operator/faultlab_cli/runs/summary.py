@@ -49,7 +49,7 @@ def print_verdict(console: Console, verdict: VerdictDocument, out: Path, page: s
         if measured.folded:
             console.print(f"  {measured.title}: see the report.", style="dim", markup=False)
         else:
-            console.print(_table(measured.heads, measured.rows))
+            console.print(Text(f"  {measured.title}", style="italic"), _table(measured.heads, measured.rows))
     console.print(_statistics(verdict))
     shown = []
     for check in verdict.checks:
