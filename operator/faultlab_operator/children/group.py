@@ -62,6 +62,8 @@ class Plan(NamedTuple):
     """The rules that single members break, by `ROLE-INDEX`."""
     volume: str = "16Mi"
     """The size of each member's volume. A table needs up to three times the size of its rows, plus 2Mi."""
+    private_settings: Mapping[str, str] = {}
+    """The settings that only one role reads, each with that role. A change replaces only its pods."""
 
     def role(self, name: str) -> Role:
         """Returns a role in its long form."""
@@ -136,7 +138,10 @@ def group_children(group: Group, plan: Plan, default_image: str) -> list[Object]
     return [
         files,
         headless_service(child_metadata(metadata.name, kind, metadata, labels), selector),
-        *(_stateful_set(group, plan, role, default_image, digest(config)) for role in plan.roles),
+        *(
+            _stateful_set(group, plan, role, default_image, _digest(config, plan, role))
+            for role in plan.roles
+        ),
         {
             "apiVersion": "policy/v1",
             "kind": "PodDisruptionBudget",
@@ -144,6 +149,14 @@ def group_children(group: Group, plan: Plan, default_image: str) -> list[Object]
             "spec": {"maxUnavailable": evictable, "selector": {"matchLabels": protected}},
         },
     ]
+
+
+def _digest(config: GroupConfig, plan: Plan, role: str) -> str:
+    """A digest of the configuration as far as it concerns a role."""
+    own = {
+        name: value for name, value in plan.settings.items() if plan.private_settings.get(name, role) == role
+    }
+    return digest(msgspec.structs.replace(config, settings=own or msgspec.UNSET))
 
 
 def _stateful_set(group: Group, plan: Plan, role: str, default_image: str, config_hash: str) -> Object:

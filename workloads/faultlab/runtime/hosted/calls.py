@@ -2,11 +2,12 @@
 
 import asyncio
 from collections.abc import Callable, Iterable
+from functools import partial
 
 from faultlab.contract.group import GroupMember
 
 from .protocol import Call, CallResult
-from .system import HostedSystem
+from .system import Driver, HostedSystem
 
 
 class DriverCalls:
@@ -14,11 +15,13 @@ class DriverCalls:
 
     def __init__(self, system: HostedSystem, members: Iterable[GroupMember]) -> None:
         self._timeout_s = system.patience_s
-        self._drivers = {
-            member.name: system.drivers[member.role](member)
+        self._factories = {
+            member.name: partial(system.drivers[member.role], member)
             for member in members
             if member.role in system.drivers
         }
+        self._drivers: dict[str, Driver] = {}
+        """Made on first use, so that a member loads only the libraries that it needs."""
         self._tasks: set[asyncio.Task[None]] = set()
 
     def start(self, call: Call, done: Callable[[CallResult], None]) -> None:
@@ -36,6 +39,8 @@ class DriverCalls:
 
     async def _run(self, call: Call, done: Callable[[CallResult], None]) -> None:
         try:
+            if call.to not in self._drivers:
+                self._drivers[call.to] = self._factories[call.to]()
             async with asyncio.timeout(self._timeout_s):
                 result = call.returned(await self._drivers[call.to].execute(call.command))
         except Exception as error:

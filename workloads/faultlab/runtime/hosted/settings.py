@@ -24,7 +24,7 @@ def check_config(system: HostedSystem, config: GroupConfig, member: str) -> Grou
         if peer.role not in group:
             roles = ", ".join(group)
             raise ConfigError(f"members: the role of {peer.name} is {peer.role!r}; it must be one of {roles}")
-    missing = [role for role, members in group.items() if not members]
+    missing = [role for role, members in group.items() if not members and role not in system.optional_roles]
     if missing:
         raise ConfigError(f"members: there is no {missing[0]}; {system.name} needs one of each role at least")
     if not config.data_dir:

@@ -68,6 +68,8 @@ class HostedSystem(NamedTuple):
     Otherwise a sudden round trip of 200 ms ends a connection, and from 500 ms on none can be made."""
     lies: tuple[str, ...] = ()
     """The lies that a fault can order; the protocol reads the order from `MemberContext.lies`."""
+    optional_roles: tuple[str, ...] = ()
+    """The roles that a group may lack."""
 
     @property
     def rules(self) -> tuple[str, ...]:

@@ -12,6 +12,9 @@ from ..world import World
 class Fake:
     """Replaces one server. The object lives for the whole run, so its attributes are durable."""
 
+    writes = 0
+    """Counts the server's work. A run is not calm while this grows."""
+
     def execute(self, caller: str, command: Any) -> Any:
         """Returns the result that the driver would return, or raises its error."""
         raise NotImplementedError

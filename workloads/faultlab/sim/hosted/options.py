@@ -51,6 +51,8 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """The system's settings, as plain values."""
     member_rules: dict[str, str] = {}
     """The rules that single members break, by member."""
+    moment_roles: dict[str, list[str]] = {}
+    """The roles that reach a moment, if only some do; a crash at it is aimed at those."""
 
     @property
     def group(self) -> Mapping[str, tuple[str, ...]]:
@@ -116,6 +118,9 @@ def _draw(rng: Random, kind: str, options: Options) -> Action:
         changes = {"amount": rng.choice((-1, 1)) * rng.choice((50.0, 2000.0, 3_600_000.0)), "lasts_ns": 0}
     elif kind.startswith(CRASH_AT):
         changes = {"kind": "crash", "detail": kind.removeprefix(CRASH_AT)}
+        roles = options.moment_roles.get(changes["detail"], ())
+        if reaching := [name for role in roles for name in options.group[role]]:
+            changes["target"] = rng.choice(reaching)
     action = Action(
         id=0,
         # Much is decided in the first moments, above all who has to remember what.

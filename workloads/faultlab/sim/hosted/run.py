@@ -160,7 +160,10 @@ def _settle(world: HostedWorld, crowd: Crowd) -> None:
     world.last_write_ns = world.loop.now
     limit_ns = _MAX_QUIET_PERIODS * world.options.quiet_ns
     deadline = world.loop.now + limit_ns
+    served = world.server_writes()
     while world.violation is None:
+        if (latest := world.server_writes()) != served:
+            served, world.last_write_ns = latest, world.loop.now
         quiet_at = world.last_write_ns + world.options.quiet_ns
         if world.loop.now >= quiet_at:
             world.observer.calm(world.final_states())

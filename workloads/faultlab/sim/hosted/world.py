@@ -161,6 +161,10 @@ class HostedWorld(World[HostedNode]):
         if name in self._fakes:
             self._fakes[name].restart()
 
+    def server_writes(self) -> int:
+        """Returns the sum of the fake servers' `writes`."""
+        return sum(fake.writes for fake in self._fakes.values())
+
     def final_states(self) -> dict[str, FinalState]:
         """Returns each member's durable state."""
         return {
