@@ -12,6 +12,7 @@ SEEDS ?= 300
 SHARD_SEEDS ?= 150
 SITE_SEEDS ?= 50
 LIAR_SEEDS ?= 60
+SHOP_SEEDS ?= 60
 KIND_CLUSTER ?= faultlab
 KIND_TESTS ?= e2e or kind or parity
 
@@ -44,6 +45,7 @@ sim: install ## Simulated disasters, SEEDS=300 of them: invariants, and the situ
 	$(BIN)/faultlab sim raft --seeds $(SEEDS) --all-marks
 	$(BIN)/faultlab sim paxos --seeds $(SEEDS) --all-marks
 	$(BIN)/faultlab sim byzantine --seeds $(LIAR_SEEDS) --all-marks
+	$(BIN)/faultlab sim shop --seeds $(SHOP_SEEDS) --all-marks
 	$(BIN)/faultlab sim leaderless --seeds $(SEEDS) --all-marks
 	$(BIN)/faultlab sim multileader --seeds $(SITE_SEEDS) --all-marks
 	$(BIN)/faultlab sim shards --seeds $(SHARD_SEEDS) --all-marks

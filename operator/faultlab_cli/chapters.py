@@ -12,10 +12,14 @@ CHAPTERS: Final[Mapping[str, str]] = {
     "Data Partitioning & Replication": "quorum-* node-* celebrity-* moving-hot-spot sequential-ids zipf "
     "slow-node directory-fails-over partition-during-a-move redis-sentinel-* postgres-* multi-leader-* "
     "redis-cluster-* valkey-*",
+    "Distributed Transactions": "two-phase-commit-* saga-* choreography no-transactions slow-participant "
+    "read-model-lags replay",
     "Clocks & Ordering": "timestamps-* raft-clock-* quorum-last-writer-wins quorum-vector-clocks",
     "Failure Modes": "nemesis-* raft-slow-* raft-lossy-network raft-fsync-fails raft-leader-disk-full "
     "raft-leader-paused raft-leader-starved redis-power-failure rolling-kills zone-goes-dark "
     "byzantine-* raft-leader-lies",
+    "Message Queues & Event-Driven Architecture": "dual-write-* outbox-skips delivery* queue-or-log "
+    "log-retention broker-killed",
     "Key Theorems & Results": "cap cap-* pacelc",
     "Common Interview Questions: Distributed Locks": "lock-* redlock-* late-write",
 }

@@ -45,6 +45,8 @@ EXTENDED = frozenset(
         "raft-leader-lies",
         "raft-lossy-network",
         "timestamps-mislead",
+        "saga-late-step",
+        "two-phase-commit-blocks",
     }
 )
 """One of each further family, which `make extended` runs."""
@@ -86,7 +88,21 @@ def _names_its_programs(verdict: dict[str, Any]) -> None:
             assert (other[1] if other else " ".join(pinned.groups())) in reported
 
 
+def _tells(*phrases: str) -> Callable[[dict[str, Any]], None]:
+    def check(verdict: dict[str, Any]) -> None:
+        for phrase in phrases:
+            assert any(re.search(phrase, sentence) for sentence in verdict["story"]), verdict["story"]
+
+    return check
+
+
 SHOWS: dict[str, Callable[[dict[str, Any]], None]] = {
+    "two-phase-commit-blocks": _tells("the stock of .* stayed locked", "was still prepared", "was aborted"),
+    "two-phase-commit-recovers": _tells("was committed", "was aborted"),
+    "saga-orchestrator-killed": _tells("last command again", "was asked again to refund"),
+    "saga-late-step": _tells("had been compensated already"),
+    "outbox-skips": _tells("was still unsent after row"),
+    "log-retention": _tells("projector-0 asked its log for offset"),
     "redis-sentinel-split-brain": _lost_writes,
     "lock-partition": _minority_waits,
     "partition-during-a-move": _shard_by_shard,

@@ -10,5 +10,6 @@ HOSTED: Final = {
     "leaderless": "a key-value store with read and write quorums and no leader",
     "multileader": "a key-value store in which every site takes writes",
     "byzantine": "a group that agrees on one value although members lie, after PBFT",
+    "shop": "a shop of four services, with two-phase commit, sagas or no transactions",
 }
 """Maps each name to the description in `faultlab-node --help`."""

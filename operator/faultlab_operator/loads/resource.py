@@ -54,11 +54,13 @@ class Mix(Model):
     txn: int = Field(
         default=0, ge=0, le=1000, description="A transaction that reads and writes several keys."
     )
+    order: int = Field(default=0, ge=0, le=1000, description="A shop's customer places an order.")
+    cancel: int = Field(default=0, ge=0, le=1000, description="She cancels one of her orders.")
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
             "self.read + self.write + self.cas + self.append + self.incr + self.propose + self.delete + "
-            "self.update + self.txn > 0",
+            "self.update + self.txn + self.order + self.cancel > 0",
             "a mix of nothing is no load: write for example mix: {read: 50, write: 35, cas: 15}",
         ),
     )

@@ -17,6 +17,7 @@ from faultlab_operator.resources.base import (
     system_name_rules,
 )
 from faultlab_operator.resources.containers import Image, Resources
+from faultlab_operator.resources.duration import cel_pattern
 
 MOST_MEMBERS: Final = 32
 
@@ -27,6 +28,16 @@ LogicalClocks = Annotated[
         "their events. Off by default."
     ),
 ]
+
+
+def between(field: str, least: str, most: str) -> Rule:
+    """The rule that a duration is within a range, if it is given."""
+    value = f"duration(self.{field})"
+    return Rule(
+        f"!has(self.{field}) || !self.{field}.matches('{cel_pattern()}') || "
+        f"({value} >= duration('{least}') && {value} <= duration('{most}'))",
+        f"{field} is out of range: write {least} to {most}",
+    )
 
 
 class GroupSpec(Model):

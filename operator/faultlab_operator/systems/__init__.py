@@ -11,6 +11,7 @@ from faultlab_operator.systems import (
     existing,
     locks,
     multi_leader_store,
+    orders,
     paxos,
     quorum_store,
     raft,
@@ -31,6 +32,7 @@ SYSTEMS: Final[dict[str, System[Any]]] = {
         quorum_store.SYSTEM,
         replicated_store.SYSTEM,
         multi_leader_store.SYSTEM,
+        orders.SYSTEM,
     )
 }
 """All systems, by the kind of their resource."""

@@ -686,6 +686,27 @@
 - name: a quorum that is no majority
   resource: {kind: ByzantineGroup, metadata: {name: bad}, spec: {members: 6, quorum: 3}}
   says: [quorum must be more than half, leave it out]
+- name: a setting of sagas without sagas
+  resource: {kind: OrderProcessing, metadata: {name: bad}, spec: {transactions: twoPhaseCommit, messages: log}}
+  says: [messages belongs to sagas, "transactions: saga"]
+- name: an orchestrator whose messages get lost
+  resource: {kind: OrderProcessing, metadata: {name: bad}, spec: {consumers: {acknowledge: first}}}
+  says: ["coordination: choreography"]
+- name: a retention for a queue
+  resource: {kind: OrderProcessing, metadata: {name: bad}, spec: {messages: queue, retention: 5s}}
+  says: ["messages: log"]
+- name: a read model without events
+  resource: {kind: OrderProcessing, metadata: {name: bad}, spec: {orders: rows, readModel: {}}}
+  says: ["orders: eventSourced"]
+- name: two orchestrators
+  resource: {kind: OrderProcessing, metadata: {name: bad}, spec: {workers: {coordinator: 2}}}
+  says: [at most one orchestrator]
+- name: two participants for one database
+  resource: {kind: OrderProcessing, metadata: {name: bad}, spec: {transactions: twoPhaseCommit, workers: {orders: 2}}}
+  says: [one worker per service]
+- name: a rule that this shop does not have
+  resource: {kind: OrderProcessing, metadata: {name: bad}, spec: {breakRule: abortInDoubt}}
+  says: ["transactions: twoPhaseCommit"]
 - name: one site, which is no multi-leader store
   resource: {kind: MultiLeaderStore, metadata: {name: bad}, spec: {sites: 1}}
   says: [sites, "2"]

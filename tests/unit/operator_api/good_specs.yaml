@@ -314,6 +314,19 @@
   resource: {kind: ReplicatedStore, metadata: {name: demo}, spec: {}}
 - name: PostgreSQL with fencing
   resource: {kind: ReplicatedStore, metadata: {name: demo}, spec: {replication: quorum, failover: {mode: fenced}}}
+- name: a shop as it comes
+  resource: {kind: OrderProcessing, metadata: {name: shop}, spec: {}}
+- name: a shop with every setting of sagas
+  resource:
+    kind: OrderProcessing
+    metadata: {name: shop}
+    spec:
+      transactions: saga
+      coordination: orchestration
+      publishing: outbox
+      messages: log
+      consumers: {acknowledge: last, deduplicate: true}
+      orders: eventSourced
 - name: a decision as it comes
   resource: {kind: PaxosGroup, metadata: {name: decision}, spec: {}}
 - name: a decision of many, broken on purpose

@@ -44,6 +44,8 @@ class Mix(msgspec.Struct, frozen=True, rename="camel"):
     delete: int = 0
     update: int = 0
     txn: int = 0
+    order: int = 0
+    cancel: int = 0
 
 
 Distribution = Literal["uniform", "zipfian", "hotspot", "moving", "latest", "sequential"]

@@ -54,6 +54,7 @@ spec:
                         - QuorumStore
                         - ReplicatedStore
                         - MultiLeaderStore
+                        - OrderProcessing
                         type: string
                       name:
                         description: The system's name, in this namespace.
@@ -112,6 +113,17 @@ spec:
                     - clients
                     - server
                     - guard
+                    - orders
+                    - inventory
+                    - payments
+                    - shipping
+                    - coordinator
+                    - projector
+                    - broker
+                    - orders-db
+                    - inventory-db
+                    - payments-db
+                    - shipping-db
                     type: string
                     description: 'leader; follower: one of the followers, chosen by the seed; followers:
                       all of them; any: one member, chosen by the seed. The other roles are those of some

@@ -53,6 +53,7 @@ spec:
                     - QuorumStore
                     - ReplicatedStore
                     - MultiLeaderStore
+                    - OrderProcessing
                     type: string
                   name:
                     description: The system's name, in this namespace.
@@ -235,12 +236,26 @@ spec:
                     minimum: 0
                     type: integer
                     format: int64
+                  order:
+                    default: 0
+                    description: A shop's customer places an order.
+                    maximum: 1000
+                    minimum: 0
+                    type: integer
+                    format: int64
+                  cancel:
+                    default: 0
+                    description: She cancels one of her orders.
+                    maximum: 1000
+                    minimum: 0
+                    type: integer
+                    format: int64
                 type: object
                 x-kubernetes-validations:
                 - message: 'a mix of nothing is no load: write for example mix: {read: 50, write: 35,
                     cas: 15}'
                   rule: self.read + self.write + self.cas + self.append + self.incr + self.propose + self.delete
-                    + self.update + self.txn > 0
+                    + self.update + self.txn + self.order + self.cancel > 0
                 default:
                   read: 50
                   write: 50
@@ -251,6 +266,8 @@ spec:
                   delete: 0
                   update: 0
                   txn: 0
+                  order: 0
+                  cancel: 0
               keys:
                 description: Which keys are used, and how often each. Each load has keys of its own.
                 properties:

@@ -147,8 +147,8 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - message: 'after is out of range: write 2s to 10m'
-                  rule: '!self.after.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || (duration(self.after)
-                    >= duration(''2s'') && duration(self.after) <= duration(''10m''))'
+                  rule: '!has(self.after) || !self.after.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
+                    || (duration(self.after) >= duration(''2s'') && duration(self.after) <= duration(''10m''))'
                 default:
                   mode: none
                   after: 3s
@@ -172,8 +172,9 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - message: 'cancelAfter is out of range: write 0s to 1m'
-                  rule: '!self.cancelAfter.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || (duration(self.cancelAfter)
-                    >= duration(''0s'') && duration(self.cancelAfter) <= duration(''1m''))'
+                  rule: '!has(self.cancelAfter) || !self.cancelAfter.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
+                    || (duration(self.cancelAfter) >= duration(''0s'') && duration(self.cancelAfter) <=
+                    duration(''1m''))'
                 default:
                   cancelAfter: 0s
                   waitForPosition: false
@@ -279,15 +280,15 @@ spec:
                 sync or quorum'
               rule: self.synchronousCommit != 'remote_apply' || self.replication != 'async'
             - message: 'walSenderTimeout is out of range: write 1s to 10m'
-              rule: '!self.walSenderTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') ||
-                (duration(self.walSenderTimeout) >= duration(''1s'') && duration(self.walSenderTimeout)
+              rule: '!has(self.walSenderTimeout) || !self.walSenderTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
+                || (duration(self.walSenderTimeout) >= duration(''1s'') && duration(self.walSenderTimeout)
                 <= duration(''10m''))'
             - message: 'walReceiverTimeout is out of range: write 1s to 10m'
-              rule: '!self.walReceiverTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') ||
-                (duration(self.walReceiverTimeout) >= duration(''1s'') && duration(self.walReceiverTimeout)
+              rule: '!has(self.walReceiverTimeout) || !self.walReceiverTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
+                || (duration(self.walReceiverTimeout) >= duration(''1s'') && duration(self.walReceiverTimeout)
                 <= duration(''10m''))'
             - message: 'walRetrieveRetryInterval is out of range: write 100ms to 5s'
-              rule: '!self.walRetrieveRetryInterval.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
+              rule: '!has(self.walRetrieveRetryInterval) || !self.walRetrieveRetryInterval.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                 || (duration(self.walRetrieveRetryInterval) >= duration(''100ms'') && duration(self.walRetrieveRetryInterval)
                 <= duration(''5s''))'
             default:

@@ -72,6 +72,7 @@ spec:
                       - QuorumStore
                       - ReplicatedStore
                       - MultiLeaderStore
+                      - OrderProcessing
                       - StatefulSet
                       - Deployment
                       - Service
@@ -157,6 +158,7 @@ spec:
                         - QuorumStore
                         - ReplicatedStore
                         - MultiLeaderStore
+                        - OrderProcessing
                         type: string
                       name:
                         description: The system's name, in this namespace.
@@ -339,12 +341,26 @@ spec:
                         minimum: 0
                         type: integer
                         format: int64
+                      order:
+                        default: 0
+                        description: A shop's customer places an order.
+                        maximum: 1000
+                        minimum: 0
+                        type: integer
+                        format: int64
+                      cancel:
+                        default: 0
+                        description: She cancels one of her orders.
+                        maximum: 1000
+                        minimum: 0
+                        type: integer
+                        format: int64
                     type: object
                     x-kubernetes-validations:
                     - message: 'a mix of nothing is no load: write for example mix: {read: 50, write:
                         35, cas: 15}'
                       rule: self.read + self.write + self.cas + self.append + self.incr + self.propose
-                        + self.delete + self.update + self.txn > 0
+                        + self.delete + self.update + self.txn + self.order + self.cancel > 0
                     default:
                       read: 50
                       write: 50
@@ -355,6 +371,8 @@ spec:
                       delete: 0
                       update: 0
                       txn: 0
+                      order: 0
+                      cancel: 0
                   keys:
                     description: Which keys are used, and how often each. Each load has keys of its own.
                     properties:
@@ -783,6 +801,7 @@ spec:
                                       - QuorumStore
                                       - ReplicatedStore
                                       - MultiLeaderStore
+                                      - OrderProcessing
                                       type: string
                                     name:
                                       description: The system's name, in this namespace.
@@ -933,6 +952,7 @@ spec:
                           - QuorumStore
                           - ReplicatedStore
                           - MultiLeaderStore
+                          - OrderProcessing
                           type: string
                         name:
                           description: The system's name, in this namespace.
@@ -1008,6 +1028,21 @@ spec:
                       - observedWritesKept
                       - writesNeverStall
                       - noConflicts
+                      - booksBalance
+                      - moneyConserved
+                      - stockConserved
+                      - shippedIfPaid
+                      - ordersFinished
+                      - effectsOnce
+                      - effectsHaveOrders
+                      - answersKept
+                      - ordersIsolated
+                      - progressKnown
+                      - noLockTimeouts
+                      - ownOrdersSeen
+                      - readModelsAgree
+                      - mailsOnce
+                      - replaysAgree
                       - throughput
                       - latencyMs
                       - errorRate
@@ -1067,6 +1102,21 @@ spec:
                       - observedWritesLost
                       - writesStalled
                       - writesConflicted
+                      - booksUnbalanced
+                      - moneyMismatch
+                      - stockMismatch
+                      - onlyPaidOrShipped
+                      - orderStuck
+                      - effectRepeated
+                      - effectWithoutOrder
+                      - answerBroken
+                      - halfDoneSeen
+                      - progressUnknown
+                      - blocked
+                      - ownOrderMissing
+                      - readModelWrong
+                      - mailRepeated
+                      - replayDiffers
                       - throughputTooLow
                       - errorRateTooHigh
                       - p99TooHigh

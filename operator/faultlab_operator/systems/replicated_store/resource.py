@@ -6,19 +6,10 @@ from pydantic import Field
 
 from faultlab_operator.resources.base import Column, Model, Rule
 from faultlab_operator.resources.containers import Image, ResourceList, Resources
-from faultlab_operator.resources.duration import Duration, cel_pattern
-from faultlab_operator.resources.group import Group, GroupSpec
+from faultlab_operator.resources.duration import Duration
+from faultlab_operator.resources.group import Group, GroupSpec, between
 
 SERVER_IMAGE: Final = "postgres:18-bookworm"
-
-
-def _between(field: str, least: str, most: str) -> Rule:
-    value = f"duration(self.{field})"
-    return Rule(
-        f"!self.{field}.matches('{cel_pattern()}') || "
-        f"({value} >= duration('{least}') && {value} <= duration('{most}'))",
-        f"{field} is out of range: write {least} to {most}",
-    )
 
 
 class Failover(Model):
@@ -36,7 +27,7 @@ class Failover(Model):
         "stops after two thirds of it.",
     )
 
-    rules: ClassVar[tuple[Rule, ...]] = (_between("after", "2s", "10m"),)
+    rules: ClassVar[tuple[Rule, ...]] = (between("after", "2s", "10m"),)
 
 
 class Clients(Model):
@@ -53,7 +44,7 @@ class Clients(Model):
         "with reads: serializable, which read at replicas.",
     )
 
-    rules: ClassVar[tuple[Rule, ...]] = (_between("cancelAfter", "0s", "1m"),)
+    rules: ClassVar[tuple[Rule, ...]] = (between("cancelAfter", "0s", "1m"),)
 
 
 class ReplicatedStoreSpec(GroupSpec):
@@ -109,9 +100,9 @@ class ReplicatedStoreSpec(GroupSpec):
             "self.synchronousCommit != 'remote_apply' || self.replication != 'async'",
             "remote_apply has no effect while commits wait for no replica: write replication: sync or quorum",
         ),
-        _between("walSenderTimeout", "1s", "10m"),
-        _between("walReceiverTimeout", "1s", "10m"),
-        _between("walRetrieveRetryInterval", "100ms", "5s"),
+        between("walSenderTimeout", "1s", "10m"),
+        between("walReceiverTimeout", "1s", "10m"),
+        between("walRetrieveRetryInterval", "100ms", "5s"),
     )
 
     @property

@@ -91,7 +91,7 @@ rules:
     resourceNames: [faultlab-cross-namespace]
     verbs: [get]
   - apiGroups: [faultlab.dev]
-    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, paxosgroups, processfaults, quorumstores, raftclusters, replicatedstores, scenarios, shardedstores, stressfaults]
+    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, orderprocessings, paxosgroups, processfaults, quorumstores, raftclusters, replicatedstores, scenarios, shardedstores, stressfaults]
     verbs: [list, watch]
   - apiGroups: [apps]
     resources: [statefulsets]
@@ -101,14 +101,14 @@ rules:
     verbs: [list, watch]
   # A scenario makes its systems, load and faults, and removes them when it is done.
   - apiGroups: [faultlab.dev]
-    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, paxosgroups, processfaults, quorumstores, raftclusters, replicatedstores, shardedstores, stressfaults]
+    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, orderprocessings, paxosgroups, processfaults, quorumstores, raftclusters, replicatedstores, shardedstores, stressfaults]
     verbs: [create, patch, delete]
   # From the lab's page scenarios are run, and a finished one makes room for the next of its name.
   - apiGroups: [faultlab.dev]
     resources: [scenarios]
     verbs: [create, delete]
   - apiGroups: [faultlab.dev]
-    resources: [byzantinegroups/status, clockfaults/status, diskfaults/status, existingsystems/status, liefaults/status, loadtests/status, lockcomparisons/status, multileaderstores/status, networkfaults/status, networkpartitions/status, paxosgroups/status, processfaults/status, quorumstores/status, raftclusters/status, replicatedstores/status, scenarios/status, shardedstores/status, stressfaults/status]
+    resources: [byzantinegroups/status, clockfaults/status, diskfaults/status, existingsystems/status, liefaults/status, loadtests/status, lockcomparisons/status, multileaderstores/status, networkfaults/status, networkpartitions/status, orderprocessings/status, paxosgroups/status, processfaults/status, quorumstores/status, raftclusters/status, replicatedstores/status, scenarios/status, shardedstores/status, stressfaults/status]
     verbs: [patch]
   # A system's children, by server-side apply (which is patch, and create where there is none yet).
   - apiGroups: [""]
@@ -836,7 +836,7 @@ rules:
     resourceNames: [faultlab-agent]
     verbs: [get]
   - apiGroups: [faultlab.dev]
-    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, paxosgroups, processfaults, quorumstores, raftclusters, replicatedstores, scenarios, shardedstores, stressfaults]
+    resources: [byzantinegroups, clockfaults, diskfaults, existingsystems, liefaults, loadtests, lockcomparisons, multileaderstores, networkfaults, networkpartitions, orderprocessings, paxosgroups, processfaults, quorumstores, raftclusters, replicatedstores, scenarios, shardedstores, stressfaults]
     verbs: [list]
 ---
 # Source: faultlab/templates/tests/check.yaml
@@ -995,7 +995,7 @@ spec:
             fieldRef:
               fieldPath: metadata.namespace
         - name: KINDS
-          value: byzantinegroups,clockfaults,diskfaults,existingsystems,liefaults,loadtests,lockcomparisons,multileaderstores,networkfaults,networkpartitions,paxosgroups,processfaults,quorumstores,raftclusters,replicatedstores,scenarios,shardedstores,stressfaults
+          value: byzantinegroups,clockfaults,diskfaults,existingsystems,liefaults,loadtests,lockcomparisons,multileaderstores,networkfaults,networkpartitions,orderprocessings,paxosgroups,processfaults,quorumstores,raftclusters,replicatedstores,scenarios,shardedstores,stressfaults
       resources:
         requests:
           cpu: 20m

@@ -15,6 +15,7 @@ from faultlab.load.dialects import (
     redis,
     redis_cluster,
     sharded,
+    shop,
 )
 from faultlab.load.dialects.contract import Dialect
 
@@ -28,6 +29,7 @@ DIALECTS: Final[dict[str, Dialect]] = {
     "byzantine": byzantine.DIALECT,
     "sharded": sharded.DIALECT,
     "hosted": hosted.DIALECT,
+    "shop": shop.DIALECT,
 }
 """The dialects, keyed by the configuration's `speaks`."""
 

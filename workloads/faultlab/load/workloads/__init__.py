@@ -5,6 +5,7 @@ Mixture, clients, history and final read ask the table; none of them knows an op
 
 from faultlab.load.workloads.contract import Workload
 from faultlab.load.workloads.counters import Counters
+from faultlab.load.workloads.customers import Customers
 from faultlab.load.workloads.decisions import Decisions
 from faultlab.load.workloads.lists import Lists
 from faultlab.load.workloads.registers import Registers
@@ -12,6 +13,6 @@ from faultlab.load.workloads.siblings import Siblings
 from faultlab.load.workloads.transactions import Transactions
 
 WORKLOADS: dict[str, type[Workload]] = {
-    each.type: each for each in (Registers, Lists, Counters, Decisions, Siblings, Transactions)
+    each.type: each for each in (Registers, Lists, Counters, Decisions, Siblings, Transactions, Customers)
 }
 """The workloads, by key type."""

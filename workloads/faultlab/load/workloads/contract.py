@@ -119,8 +119,9 @@ class Workload(Protocol):
     """The type of its keys, which no other workload touches."""
     changes: ClassVar[tuple[str, ...]]
     """Its operations beside READ, each with its weight in a LoadTest's `mix`."""
-    model: ClassVar[str]
-    """The name in `faultlab.checker.MODELS` by which the judge checks its keys."""
+    model: ClassVar[str | None]
+    """The name in `faultlab.checker.MODELS` by which the judge checks its keys; None if only its system's own
+    checks apply."""
 
     def draw(self, f: str, number: int) -> Invocation:
         """An operation on key `number`: READ or one of `changes`, as asked for, or another in its place."""

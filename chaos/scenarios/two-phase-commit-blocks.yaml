@@ -1,0 +1,51 @@
+# Two-phase commit blocks while its coordinator is away.
+#
+#   faultlab run two-phase-commit-blocks
+#   faultlab run two-phase-commit-blocks --set transactions=none
+apiVersion: faultlab.dev/v1alpha1
+kind: Scenario
+metadata:
+  name: two-phase-commit-blocks
+spec:
+  title: Two-phase commit blocks while its coordinator is away
+  description: >-
+    All four services have voted yes on an order when its coordinator dies. They may neither commit nor abort, so
+    they keep their locks for 10 s, even through a restart of a database. A second coordinator goes on, but its
+    orders for the same item or customer wait and fail. Without transactions nobody waits, and the order is paid and
+    never shipped.
+  systems:
+    - apiVersion: faultlab.dev/v1alpha1
+      kind: OrderProcessing
+      metadata: {name: shop}
+      spec:
+        transactions: twoPhaseCommit
+        workers: {coordinator: 2}
+        databaseImage: postgres:18.6-bookworm
+  load:
+    system: {kind: OrderProcessing, name: shop}
+    users: 30
+    arrival: {mode: constantRate, operationsPerSecond: 14}
+    mix: {read: 40, write: 0, order: 50, cancel: 10}
+    keys: {count: 8}
+    operationTimeout: 4s
+  warmUp: {duration: 3s, minimumOperationsPerSecond: 4}
+  timeline:
+    - at: 0s
+      fault:
+        kind: ProcessFault
+        spec:
+          target: {members: [shop-coordinator-0]}
+          action: kill
+          when: prepared
+          nth: 2
+          restartAfter: 11s
+          duration: 11s
+    - at: 4s
+      fault:
+        kind: ProcessFault
+        spec: {target: {role: inventory-db}, action: kill, restartAfter: 2s, duration: 2s}
+  settle: 2s
+  expect:
+    - {anomaly: blocked}
+    - {check: booksBalance}
+    - {check: ordersIsolated}

@@ -1,0 +1,57 @@
+"""The shop in the simulator: its books balance, and they need each rule and each safe setting."""
+
+import pytest
+
+from faultlab.shop.simulation import SIMULATION, ShopCase
+
+TWO_PHASE = {"transactions": "twoPhaseCommit"}
+ORCHESTRATION = {"transactions": "saga", "coordination": "orchestration"}
+CHOREOGRAPHY = {"transactions": "saga", "coordination": "choreography"}
+ATOMICITY = ("effectsHaveOrders", "shippedIfPaid", "ordersFinished", "stockConserved")
+STUCK = ("ordersFinished",)
+BROKEN = {
+    "forgetDecision": (TWO_PHASE, ATOMICITY),
+    "abortInDoubt": (TWO_PHASE, ATOMICITY),
+    "forgetSagas": (ORCHESTRATION, STUCK),
+    "forgetCancel": (ORCHESTRATION, ("ordersFinished", "stockConserved")),
+    "ackBeforeSync": (ORCHESTRATION, STUCK),
+    "relayAboveLast": (CHOREOGRAPHY, STUCK),
+    "mailOnReplay": (CHOREOGRAPHY | {"readModel": True, "messages": "log"}, ("mailsOnce",)),
+}
+
+
+def breaks(promises, rule, settings):
+    violations = (ShopCase.of(seed, rule, settings).run().violation for seed in range(1, 200))
+    return any((violation or "").startswith(promises) for violation in violations)
+
+
+@pytest.mark.parametrize("settings", [TWO_PHASE, ORCHESTRATION, CHOREOGRAPHY], ids=str)
+def test_the_promises_hold(settings):
+    """`make sim` runs more seeds, and checks that they reach every situation."""
+    assert [ShopCase.of(seed, None, settings).run().violation for seed in range(1, 5)] == [None] * 4
+
+
+def test_a_seed_gives_the_same_run_every_time():
+    assert ShopCase.of(3, None).run().hash == ShopCase.of(3, None).run().hash
+
+
+@pytest.mark.parametrize("rule", SIMULATION.rules)
+def test_each_rule_is_needed_for_a_promise(rule):
+    settings, promises = BROKEN[rule]
+    assert breaks(promises, rule, settings)
+
+
+@pytest.mark.parametrize(
+    ("unsafe", "promises"),
+    [
+        ({"transactions": "none"}, ATOMICITY),
+        ({"deduplicate": False}, ("effectsOnce",)),
+        ({"acknowledge": "first"}, STUCK),
+        ({"publishing": "databaseFirst"}, STUCK),
+        ({"publishing": "queueFirst"}, ("effectsHaveOrders",)),
+        ({"confirms": False, "messages": "queue"}, STUCK),
+    ],
+    ids=str,
+)
+def test_each_unsafe_setting_does_its_damage(unsafe, promises):
+    assert breaks(promises, None, CHOREOGRAPHY | unsafe)

@@ -1,0 +1,8 @@
+"""An OrderProcessing: a hosted protocol whose only clients are customers."""
+
+from typing import Final
+
+from faultlab.load.dialects import faultlab
+from faultlab.load.dialects.contract import Dialect
+
+DIALECT: Final = Dialect(("read", "order", "cancel"), faultlab.DIALECT.connect)

@@ -1,0 +1,79 @@
+"""A shop's customers, one for each key: they order, cancel, and read their orders.
+
+| operation | its value | command | `ok` |
+|---|---|---|---|
+| order | `{order, item, units}` | ORDER customer order item units | the order's state |
+| cancel | `{order}` | CANCEL customer order | its state, or `declined` if it cannot be cancelled now |
+| read | her orders that she has not seen yet | ORDERS customer order... | her latest orders' states |
+| read, the final one | null | AUDIT customer | `contract.shop.Books` |
+"""
+
+import zlib
+from collections import defaultdict, deque
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+
+from faultlab.contract.shop import PRICES, SOLD_OUT
+from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, Keyspace, Workload, unexpected
+
+_ITEMS: Final = tuple(item for item in PRICES if item != SOLD_OUT)
+"""An order that inventory refuses has no effects, so a fault that hits it would show nothing."""
+_REMEMBERED: Final = 5
+"""The orders that a customer keeps in mind; a read shows more than these."""
+
+
+class Customers(Workload):
+    """A customer cancels the oldest order that she remembers, which is most likely confirmed by then."""
+
+    type = "customer"
+    changes = ("order", "cancel")
+    model = None
+
+    def __init__(self, keyspace: Keyspace) -> None:
+        self._keyspace = keyspace
+        self._placed: dict[str, deque[str]] = defaultdict(lambda: deque(maxlen=_REMEMBERED))
+        self._unseen: dict[str, deque[str]] = defaultdict(lambda: deque(maxlen=_REMEMBERED))
+
+    def draw(self, f: str, number: int) -> Invocation:
+        """A customer who has nothing to cancel orders instead."""
+        customer = self._keyspace.numbered("c", number)
+        if f == READ:
+            return Invocation(READ, customer, list(self._unseen[customer]), self.type)
+        if f == "cancel" and self._placed[customer]:
+            return Invocation("cancel", customer, {"order": self._placed[customer].popleft()}, self.type)
+        name = f"o{self._keyspace.value()}"
+        # A function of the seeded key and the count, so that a seed always orders the same goods.
+        units, item = divmod(zlib.crc32(f"{number}/{name}".encode()) % (3 * len(_ITEMS)), len(_ITEMS))
+        order = {"order": self._keyspace.key(name), "item": _ITEMS[item], "units": units + 1}
+        return Invocation("order", customer, order, self.type)
+
+    def last(self) -> list[Invocation]:
+        """Returns an audit of every customer."""
+        customers = (self._keyspace.numbered("c", number) for number in range(self._keyspace.count))
+        return [Invocation(READ, customer, None, self.type) for customer in customers]
+
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        """Remembers the orders that the shop accepted."""
+        f, customer, value, _ = operation
+        if f == READ:
+            return self._read(channel, operation, timeout_s)
+        reply = channel.request((f.upper(), customer, *map(str, value.values())), timeout_s)
+        if not isinstance(reply, bytes):
+            return unexpected(operation, reply)
+        if f == "order" and reply != b"rejected":
+            self._placed[customer].append(value["order"])
+            self._unseen[customer].append(value["order"])
+        return Answer("ok", reply.decode(errors="replace"))
+
+    def _read(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        customer, unseen = operation.key, operation.value
+        command = ("AUDIT", customer) if unseen is None else ("ORDERS", customer, *unseen)
+        reply = channel.request(command, timeout_s)
+        with suppress(TypeError, msgspec.DecodeError):
+            found = msgspec.json.decode(reply, type=dict)
+            for order in found.keys() & self._unseen[customer]:
+                self._unseen[customer].remove(order)
+            return Answer("ok", found)
+        return unexpected(operation, reply)

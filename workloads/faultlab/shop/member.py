@@ -1,0 +1,150 @@
+"""What every member of the shop is built on: tasks, calls to servers, and requests to other members."""
+
+from collections.abc import Awaitable, Callable, Set
+from typing import Any, Final
+
+import msgspec
+
+from faultlab.contract.member import Weight
+from faultlab.contract.shop import Settings
+from faultlab.runtime.hosted.protocol import CallResult, MemberContext, Message, Part
+
+from .tasks import Task, Tasks
+
+_IDLE_POLLS: Final = 3
+_ASK_TIMEOUT_MS: Final = 2000
+
+
+class Kept(msgspec.Struct, frozen=True):
+    offset: int = 0
+    """The next message that this member reads from its log."""
+
+
+class Ask(Message):
+    """A request for one of the procedures that the recipient offers."""
+
+    number: int
+    procedure: str
+    arguments: list[Any]
+
+
+class Reply(Message):
+    number: int
+    value: Any
+
+
+class Unavailable(Exception):
+    """A server or a member did not answer. What it was asked to do may have happened."""
+
+
+class Member(Part[Kept]):
+    """One process. Its role consists of the components that register their handlers and tasks here."""
+
+    settings: Settings
+
+    def __init__(self, context: MemberContext, kept: Kept) -> None:
+        super().__init__(context, kept)
+        self.tasks = Tasks()
+        self.waits_for: set[str] = set()
+        """The servers that have not been set up yet."""
+        self._peers = {name for role in ("orders", "coordinator", "projector") for name in self.group[role]}
+        self._handlers: dict[type, Callable[[Any], Task | None]] = {Ask: self._serve}
+        self._procedures: dict[str, Callable[..., Awaitable[Any]]] = {"idle": self._is_idle}
+        self._idle_polls: dict[str, int] = {}
+
+    def step(self, message: Message) -> None:
+        if isinstance(message, CallResult):
+            self.tasks.wake(("call", message.number), message)
+        elif isinstance(message, Reply):
+            self.tasks.wake(("reply", message.number), message)
+        elif (handler := self._handlers.get(type(message))) and (task := handler(message)):
+            self.tasks.spawn(task)
+        self.tasks.run()
+
+    def tick(self) -> None:
+        self.tasks.tick()
+        self.tasks.run()
+
+    def why_not_ready(self, reachable: Set[str]) -> str | None:
+        if self.waits_for:
+            return f"waits for {' and '.join(sorted(self.waits_for))}"
+        # Only at the start: a shop that has lost a member still serves.
+        self._peers -= reachable
+        return f"has not reached {', '.join(sorted(self._peers))} yet" if self._peers else None
+
+    def on(self, kind: type[Message], handler: Callable[[Any], Task | None]) -> None:
+        """Registers the handler of a kind of message. A coroutine runs as a task of its own."""
+        self._handlers[kind] = handler
+
+    def offer(self, name: str, procedure: Callable[..., Awaitable[Any]]) -> None:
+        """Lets other members `ask` for a procedure, whose arguments and result are plain values."""
+        self._procedures[name] = procedure
+
+    async def execute(self, server: str, command: Any) -> Any:
+        """Returns a server's result for a command. Raises Unavailable."""
+        result: CallResult = await self.tasks.wait(("call", self.call(server, command)))
+        if result.error is not None:
+            reason = (str(result.error) or type(result.error).__name__).splitlines()[0]
+            raise Unavailable(f"{server}: {reason}")
+        return result.result
+
+    async def insist(self, server: str, command: Any) -> Any:
+        """Sends a command until the server answers. It may then have been executed several times."""
+        complained = False
+        while True:
+            try:
+                return await self.execute(server, command)
+            except Unavailable as error:
+                if not complained:
+                    self.tell("Retrying", f"will try again: {error}", weight="detail")
+                complained = True
+                await self.tasks.sleep(self.settings.poll_ms // 2)
+
+    async def set_up(self, server: str, command: Any) -> None:
+        """Creates tables or queues; the member is not ready until then."""
+        self.waits_for.add(server)
+        await self.insist(server, command)
+        self.waits_for.discard(server)
+
+    async def ask(
+        self, member: str, procedure: str, *arguments: Any, timeout_ms: int = _ASK_TIMEOUT_MS
+    ) -> Any:
+        """Runs another member's procedure and returns its result. Raises Unavailable."""
+        number = self.rng.getrandbits(62)  # A counter would repeat after a restart.
+        self.send(member, Ask, number, procedure, msgspec.to_builtins(list(arguments)))
+        reply: Reply | None = await self.tasks.wait(("reply", number), timeout_ms)
+        if reply is None:
+            raise Unavailable(f"{member} did not answer in time")
+        return reply.value
+
+    async def reach(self, *moments: str) -> None:
+        """Returns once everything so far is durable, and a fault has had its chance at these moments."""
+        for name in moments:
+            self.moment(name)
+        number = self.rng.getrandbits(62)
+        self.send(self.name, Reply, number, None)
+        await self.tasks.wait(("reply", number), _ASK_TIMEOUT_MS)
+
+    def report(self, event: str, message: str, weight: Weight = "news", **facts: Any) -> None:
+        """Emits an event with facts for the judge."""
+        self.tell(event, message, detail=msgspec.json.encode(facts).decode(), weight=weight)
+
+    def polled(self, duty: str, *, idle: bool) -> None:
+        """Records whether a task found nothing to do. An audit waits until that is so for all of them."""
+        self._idle_polls[duty] = self._idle_polls.get(duty, 0) + 1 if idle else 0
+
+    async def watch_idle(self, duty: str, is_idle: Callable[[], bool]) -> None:
+        """Polls a condition for `polled`, for ever."""
+        while True:
+            self.polled(duty, idle=is_idle())
+            await self.tasks.sleep(self.settings.poll_ms)
+
+    async def _is_idle(self) -> bool:
+        return not self.waits_for and all(polls >= _IDLE_POLLS for polls in self._idle_polls.values())
+
+    async def _serve(self, ask: Ask) -> None:
+        try:
+            value = await self._procedures[ask.procedure](*ask.arguments)
+        except Unavailable:
+            return  # The caller times out.
+        self.send(ask.sender, Reply, ask.number, msgspec.to_builtins(value))

@@ -1,0 +1,75 @@
+"""The transactional outbox: a message is a row, written in one transaction with the change that it reports.
+
+A relay publishes the rows and then marks them as sent. A crash between the two publishes them again.
+"""
+
+from typing import Final
+
+import msgspec
+
+from faultlab.contract.shop import short
+
+from ..member import Member, Unavailable
+from ..servers.commands import Envelope, Sql, Transaction
+from ..services.database import Database
+from .broker import Broker
+
+_BATCH: Final = 50
+_LAST_SENT: Final = "(SELECT coalesce(max(number), 0) FROM outbox WHERE sent)"
+_SELECT: Final = (
+    f"SELECT number, envelope, {_LAST_SENT} FROM outbox WHERE {{}} ORDER BY number LIMIT {_BATCH}"
+)
+_UNSENT: Final = Sql(_SELECT.format("NOT sent"))
+_ABOVE_LAST: Final = Sql(_SELECT.format(f"number > {_LAST_SENT}"))
+"""Wrong: a row gets its number at the insert and becomes visible at the commit, perhaps after higher ones."""
+
+
+def enqueue(envelope: Envelope) -> Sql:
+    """Publishes a message if the transaction that this is part of commits."""
+    text = "INSERT INTO outbox (number, envelope) VALUES (nextval('outbox_numbers'), :envelope)"
+    return Sql(text, values={"envelope": msgspec.json.encode(envelope).decode()})
+
+
+class Relay:
+    """Moves messages from the outbox to the broker."""
+
+    def __init__(self, member: Member, database: Database, broker: Broker) -> None:
+        self._member, self._database, self._broker = member, database, broker
+        self._query = _ABOVE_LAST if member.rule == "relayAboveLast" else _UNSENT
+        self._nudged = False
+        member.tasks.spawn(self._run())
+
+    def nudge(self) -> None:
+        """Says that a transaction has committed, so that its message need not wait for the next poll."""
+        self._nudged = True
+        self._member.polled("relay", idle=False)
+        self._member.tasks.wake(self)
+
+    async def _run(self) -> None:
+        member = self._member
+        while True:
+            self._nudged = False
+            try:
+                published = await self._relay()
+            except Unavailable:
+                member.polled("relay", idle=False)
+                await member.tasks.sleep(member.settings.poll_ms // 2)
+                continue
+            member.polled("relay", idle=not published)
+            if not self._nudged and published < _BATCH:
+                await member.tasks.wait(self, member.settings.poll_ms)
+
+    async def _relay(self) -> int:
+        rows = await self._database.query(self._query)
+        if not rows:
+            return 0
+        envelopes = [msgspec.json.decode(row[1], type=Envelope) for row in rows]
+        await self._broker.publish(envelopes)
+        mark = "UPDATE outbox SET sent = TRUE WHERE number = :number"
+        await self._database.run(Transaction([Sql(mark, values={"number": row[0]}) for row in rows]))
+        number, _, last_sent = rows[0]
+        if number < last_sent:
+            order = envelopes[0].order.id
+            text = f"published row {number} ({short(order)}) after row {last_sent}: it was committed later"
+            self._member.report("CommittedLate", text, "detail", order=order, number=number, after=last_sent)
+        return len(rows)

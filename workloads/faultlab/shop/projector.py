@@ -1,0 +1,70 @@
+"""The read side of CQRS: a projector folds the orders service's events into a read model, and answers reads.
+
+The model lives in memory, so a new process builds it again from its log. Mail cannot be taken back, so what
+has been mailed is durable, and a replay mails nothing.
+"""
+
+import zlib
+from typing import Final
+
+from faultlab.contract.shop import PROGRESS
+
+from .member import Member, Unavailable
+from .messaging.broker import Broker
+from .servers.commands import Delivery
+
+_CHECKPOINT_EVERY: Final = 25
+_WAIT_MS: Final = 5000
+
+
+class Projector:
+    """Its table is the mail server's record: the number of confirmations sent for each order."""
+
+    def __init__(self, member: Member) -> None:
+        self._member = member
+        self._orders: dict[str, dict[str, str]] = {}
+        """The read model: by customer, the state of each order."""
+        self._digest = 0
+        self._sends_mail = member.name == member.group["projector"][0]
+        Broker(member, "projector", self._handle, replays=True)
+        member.offer("orders", self._read)
+        member.offer("books", self._books)
+
+    async def _handle(self, delivery: Delivery) -> None:
+        member, order = self._member, delivery.envelope.order
+        state = delivery.envelope.kind.removeprefix("order.")
+        if member.settings.projection == "correct" or state not in ("cancelling", "cancelled"):
+            self._apply(order.customer, order.id, state)
+        mails = member.table.get(order.id, 0)
+        if state == "confirmed" and self._sends_mail and (not mails or member.rule == "mailOnReplay"):
+            member.table[order.id] = mails + 1
+        position = delivery.number + 1
+        if member.settings.messages == "log" and not position % _CHECKPOINT_EVERY:
+            text = f"has applied its log up to position {position}"
+            facts = {"position": position, "digest": self._digest, "projection": member.settings.projection}
+            member.report("ModelAt", text, "checkpoint", **facts)
+
+    def _apply(self, customer: str, order: str, state: str) -> None:
+        """Events may come twice or out of order, so an order only moves forward."""
+        states = self._orders.setdefault(customer, {})
+        before = states.get(order)
+        if before is None or PROGRESS[state] > PROGRESS[before]:
+            states[order] = state
+            for each in filter(None, (before, state)):
+                self._digest ^= zlib.crc32(f"{order} {each}".encode())
+            self._member.tasks.wake(("customer", customer))
+
+    async def _read(self, customer: str, unseen: list[str], limit: int) -> dict[str, str]:
+        """The orders that a customer has placed and not yet seen are her position in the stream of events."""
+        tasks = self._member.tasks
+        position = set(unseen) if self._member.settings.wait_for_position else set()
+        deadline_ms = tasks.now_ms + _WAIT_MS
+        while not self._orders.get(customer, {}).keys() >= position:
+            if not await tasks.wait(("customer", customer), deadline_ms - tasks.now_ms):
+                raise Unavailable("the read model is behind")
+        states = self._orders.get(customer, {})
+        return {order: states[order] for order in (*list(states)[-limit:], *unseen) if order in states}
+
+    async def _books(self, customer: str) -> tuple[dict[str, str], dict[str, int]]:
+        states, table = self._orders.get(customer, {}), self._member.table
+        return states, {order: table[order] for order in states if order in table}

@@ -1,0 +1,125 @@
+"""The commands that members send to their database and to the broker, and their results."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from faultlab.contract.shop import Order
+
+LOCK_TIMEOUT_MS: Final = 1000
+LOCKED: Final = "locked"
+"""The refusal of a transaction that gave up waiting for a row lock."""
+
+
+class Sql(NamedTuple):
+    """A statement with `:name` parameters, in SQL that both PostgreSQL and the simulator's SQLite accept."""
+
+    text: str
+    otherwise: str | None = None
+    """If given, the statement must affect or return a row. If it does not, the transaction is rolled back and
+    this is its refusal."""
+    values: Mapping[str, Any] = {}
+    """Parameters in addition to the transaction's."""
+
+
+class Outcome(NamedTuple):
+    """The result of a Transaction."""
+
+    refusal: str | None = None
+    """None if it was committed or prepared."""
+    rows: Sequence[Sequence[Any]] = ()
+    """The rows of its last statement."""
+
+
+class Install(NamedTuple):
+    """Creates a service's tables, unless they exist."""
+
+    statements: Sequence[str]
+
+
+class Transaction(NamedTuple):
+    """Runs statements atomically; returns an Outcome."""
+
+    statements: Sequence[Sql]
+    values: Mapping[str, Any] = {}
+    prepare_as: str | None = None
+    """Ends with PREPARE TRANSACTION under this name instead of COMMIT."""
+    moment: str | None = None
+    """A moment to raise after the statements and before the commit."""
+
+    def __repr__(self) -> str:
+        verbs = "; ".join(" ".join(each.text.split()[:3]) for each in self.statements)
+        return f"{self.values.get('id', 'a query')}: {verbs}{'; PREPARE' if self.prepare_as else ''}"
+
+
+class Finish(NamedTuple):
+    """Commits or rolls back a prepared transaction, if it exists."""
+
+    name: str
+    commit: bool
+
+
+class ListPrepared(NamedTuple):
+    """Returns a Prepared for each transaction that is prepared and not finished."""
+
+
+class Prepared(NamedTuple):
+    name: str
+    tables: Sequence[str]
+    """The tables in which it holds row locks."""
+
+
+class Envelope(msgspec.Struct, frozen=True, array_like=True):
+    """An event or a command, as the broker carries it."""
+
+    kind: str
+    """Also its routing key."""
+    order: Order
+    cancelled: bool = False
+    """Whether it belongs to the customer's cancellation of the order."""
+
+    @property
+    def id(self) -> str:
+        """The same for all copies of a message."""
+        return f"{self.order.id}/{self.kind}"
+
+    def __repr__(self) -> str:
+        return self.id
+
+
+class Declare(NamedTuple):
+    """Creates a queue or a log for each subscriber, which gets these kinds of messages."""
+
+    subscriptions: Mapping[str, Sequence[str]]
+    retention_s: int | None
+    """How long logs keep messages; None makes queues."""
+
+
+class Publish(NamedTuple):
+    envelopes: Sequence[Envelope]
+    confirm: bool
+    """Whether to wait until the broker has stored them."""
+
+
+class Fetch(NamedTuple):
+    """Returns a Delivery, or None if there is none within `wait_ms`.
+
+    From a queue it is the same one until that is acknowledged. From a log it is the first from `offset` on.
+    """
+
+    source: str
+    offset: int | None
+    wait_ms: int
+
+
+class Delivery(NamedTuple):
+    envelope: Envelope
+    number: int
+    """Its offset in a log; for a queue, the tag that acknowledges it."""
+
+
+class Acknowledge(NamedTuple):
+    """Removes a delivery from its queue. After a lost connection it has no effect."""
+
+    tag: int

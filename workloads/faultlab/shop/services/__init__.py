@@ -1,0 +1,1 @@
+"""The four services: their tables, and the local transaction of each step."""

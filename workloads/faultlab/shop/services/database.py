@@ -1,0 +1,54 @@
+"""A worker's access to its service's database."""
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+import msgspec
+
+from faultlab.contract.shop import Order
+
+from ..member import Member
+from ..servers.commands import Install, Outcome, Sql, Transaction
+from .contract import Service
+
+DUPLICATE: Final = "duplicate"
+_MESSAGING: Final = (
+    "CREATE TABLE inbox (id text PRIMARY KEY, cancelled boolean NOT NULL DEFAULT FALSE)",
+    "CREATE SEQUENCE outbox_numbers",
+    "CREATE TABLE outbox (number bigint PRIMARY KEY, envelope text, sent boolean NOT NULL DEFAULT FALSE)",
+    "CREATE INDEX outbox_unsent ON outbox (number) WHERE NOT sent",
+    "CREATE INDEX outbox_sent ON outbox (number) WHERE sent",
+)
+
+
+def once(name: str) -> Sql:
+    """Makes the transaction that it is part of happen at most once for this name."""
+    return Sql("INSERT INTO inbox (id) VALUES (:name) ON CONFLICT DO NOTHING", DUPLICATE, {"name": name})
+
+
+class Database:
+    """Creates the service's tables, and offers its books for audits."""
+
+    def __init__(self, member: Member, service: Service) -> None:
+        self._member, self.service = member, service
+        self.server = member.group[f"{service.name}-db"][0]
+        member.tasks.spawn(member.set_up(self.server, Install((*service.schema, *_MESSAGING))))
+        member.offer("books", self._books)
+
+    def transaction(self, order: Order, statements: Sequence[Sql]) -> Transaction:
+        """Returns a transaction about an order."""
+        values = {**msgspec.structs.asdict(order), "price": order.price, "at": self._member.clock()}
+        return Transaction(statements, values)
+
+    async def run(self, transaction: Transaction) -> Outcome:
+        """Runs a transaction once. Raises Unavailable."""
+        outcome: Outcome = await self._member.execute(self.server, transaction)
+        return outcome
+
+    async def query(self, statement: Sql, **values: Any) -> Sequence[Sequence[Any]]:
+        """Returns the rows of a statement. Raises Unavailable."""
+        return (await self.run(Transaction((statement,), values))).rows
+
+    async def _books(self, customer: str) -> tuple[Sequence[Sequence[Any]], int]:
+        entries = await self.query(self.service.entries, customer=customer)
+        return entries, (await self.query(self.service.total, customer=customer))[0][0]

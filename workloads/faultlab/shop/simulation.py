@@ -1,0 +1,192 @@
+"""The shop in the simulator: the real services and protocols, on fake servers.
+
+The promises are the rules of `checker/books.py`, applied once the run is calm, and two more: no transaction
+stays prepared, and with `waitForPosition` a customer sees her own orders.
+"""
+
+from collections import defaultdict
+from collections.abc import Mapping
+from random import Random
+from typing import Any, Final
+
+import msgspec
+from msgspec.structs import replace
+
+from faultlab.checker.books import BOOKS, Audit, Told, mails_once
+from faultlab.contract.shop import PRICES, SERVICES, Settings
+from faultlab.runtime.hosted.protocol import Ready
+from faultlab.sim.hosted.clients import Client
+from faultlab.sim.hosted.observer import FinalState, Observer, Reply
+from faultlab.sim.hosted.options import CRASH_AT, Options
+from faultlab.sim.hosted.run import HostedCase, Simulated, speech_of
+from faultlab.sim.loop import MS
+
+from .servers.commands import Transaction
+from .servers.fakes import FakePostgres, FakeRabbitMQ
+from .services.contract import STEPS, moment_before
+from .storefront import books_of
+from .system import SYSTEM, service_of
+from .transactions.coordinators import Alive
+
+_CUSTOMERS: Final = ("ann", "bob", "eve")
+_ITEMS: Final = (*PRICES, *["lamp"] * 6, "piano", "chair")
+_CRASHES: Final = {f"{CRASH_AT}beforeCommit": 1.5, f"{CRASH_AT}unconfirmed": 4.0}
+"""The mean number of crashes at the moments that matter only together, or are seldom reached."""
+_EVENTS: Final = {
+    "InDoubt": ("in doubt", "A participant was prepared and heard no decision for a while."),
+    "StillPrepared": ("prepared through an outage", "A database came back with a prepared transaction."),
+    "SagasResumed": ("saga resumed", "The orchestrator restarted with unfinished sagas in its log."),
+    "StepTimedOut": ("step timed out", "The orchestrator gave up on a step and compensated it."),
+    "DuplicateIgnored": ("duplicate ignored", "A service got a message that its inbox already had."),
+    "LateStepIgnored": ("late step ignored", "A step arrived after its own compensation."),
+    "CommittedLate": ("committed late", "An outbox row became visible after one with a higher number."),
+}
+MARKS: Final = {
+    **dict(_EVENTS.values()),
+    "doubt ended in a commit": "A participant in doubt learned that the transaction had committed.",
+    "doubt ended in an abort": "A participant in doubt was told to abort.",
+    "refunded": "A customer got her money back.",
+    "mailed": "A projector sent a confirmation.",
+}
+
+
+class Promises(Observer):
+    """Collects what customers were told, and audits the books at the end."""
+
+    def configured(self, settings: Any, rules: Mapping[str, str]) -> None:
+        del rules
+        self._settings: Settings = settings
+        self._told: dict[str, list[Told]] = defaultdict(list)
+
+    def said(self, member: str, ready: Ready) -> None:
+        del member
+        for event in ready.events:
+            if event.type in _EVENTS:
+                self.reached(_EVENTS[event.type][0])
+            elif event.type == "DoubtResolved":
+                self.reached(f"doubt ended in {'a commit' if ' commits ' in event.message else 'an abort'}")
+
+    def replied(self, reply: Reply) -> None:
+        command, customer, *arguments = (each.decode() for each in reply.request)
+        if command != "ORDERS":
+            self._told[customer] += (
+                [] if reply.result == b"declined" else [Told(arguments[0], reply.result.decode())]
+            )
+            return
+        states = msgspec.json.decode(reply.result)
+        self._told[customer] += [Told(*each) for each in states.items()]
+        if self._settings.wait_for_position and not states.keys() >= set(arguments):
+            self.violated(reply.member, f"ownOrdersSeen: {customer} does not see {arguments[0]}")
+
+    def calm(self, states: Mapping[str, FinalState]) -> None:
+        databases: dict[str, Any] = {service: states[f"{service}-db-0"].fake for service in SERVICES}
+        for service, database in databases.items():
+            for name in database.prepared:
+                self.violated(f"{service}-db-0", f"locksReleased: {name} is still prepared")
+        mails = dict(states["projector-0"].table) if "projector-0" in states else {}
+        audits = []
+        for customer in _CUSTOMERS:
+            found = {service: self._read(databases[service], service, customer) for service in SERVICES}
+            audits.append(
+                Audit(customer, books_of(found, {"projector-0": ({}, mails)}), self._told[customer])
+            )
+        for name, rule in {**BOOKS, "mailsOnce": mails_once}.items():
+            for problem in (problem for audit in audits for problem in rule(audit)):
+                self.violated("", f"{name}: {problem.text}")
+                return
+        if any(effect == "refunded" for audit in audits for _, effect in audit.counts):
+            self.reached("refunded")
+        if mails:
+            self.reached("mailed")
+
+    def _read(self, database: FakePostgres, role: str, customer: str) -> tuple[Any, int]:
+        service = service_of(role, self._settings)
+        entries, total = (
+            database.execute("audit", Transaction((query,), {"customer": customer})).rows
+            for query in (service.entries, service.total)
+        )
+        return entries, total[0][0]
+
+
+class Customer(Client):
+    """Orders, reads the order that she has just placed, and cancels earlier ones."""
+
+    def __init__(self, settings: Any) -> None:
+        super().__init__(settings)
+        self._placed: list[tuple[bytes, bytes]] = []
+
+    def draw(self, rng: Random, number: int, last: Reply | None) -> list[bytes]:
+        if last is not None and last.request[0] == b"ORDER" and last.result != b"rejected":
+            self._placed.append((last.request[1], last.request[2]))
+            if rng.random() < 0.3:
+                return [b"ORDERS", *self._placed[-1]]
+        if len(self._placed) > 1 and rng.random() < 0.3:
+            return [b"CANCEL", *self._placed.pop(0)]
+        customer, item = rng.choice(_CUSTOMERS), rng.choice(_ITEMS)
+        return f"ORDER {customer} o{number} {item} {rng.randint(1, 3)}".encode().split()
+
+
+def _adjust(rng: Random, options: Options) -> Options:
+    """Every step crosses the network several times, so heavy loss would only make runs long."""
+    return replace(
+        options,
+        network=replace(
+            options.network, loss=min(options.network.loss, 0.02), delay_ns=rng.choice((MS // 5, 2 * MS))
+        ),
+        disk_ns=min(options.disk_ns, 2 * MS),
+        chaos_ns=1_500 * MS,
+        quiet_ns=500 * MS,
+        clients=replace(options.clients, operations=40, count=3, pause_ns=100 * MS, timeout_ns=300 * MS),
+        faults={
+            kind: _CRASHES.get(kind, 0.5) if kind.startswith(CRASH_AT) else mean
+            for kind, mean in options.faults.items()
+        },
+        moment_roles={
+            **{
+                name: ["coordinator"]
+                for name in ("prepared", "decided", "unconfirmed", "stepSent", "refundSent")
+            },
+            **{name: list(SERVICES) for name in ("beforeCommit", "received")},
+            **{
+                moment_before(action): [step.service]
+                for step in STEPS
+                for action in (step.action, step.compensation)
+            },
+            "halfWritten": ["orders"],
+        },
+    )
+
+
+SIMULATED = Simulated(
+    SYSTEM._replace(patience_s=0.15),
+    Promises,
+    MARKS,
+    roles={
+        **{"orders": (1, 2), "inventory": (1, 2), "payments": (1,), "shipping": (1,)},
+        **{"coordinator": (0, 1, 1, 2), "projector": (0, 1), "broker": (0, 1, 1)},
+        **{f"{service}-db": (1,) for service in SERVICES},
+    },
+    client=Customer,
+    settings={
+        "transactions": ("twoPhaseCommit", "saga"),
+        "coordination": ("orchestration", "orchestration", "choreography"),
+        "messages": ("queue", "log"),
+        "orders": ("eventSourced", "rows"),
+        "readModel": (False, True),
+        "waitForPosition": (True,),
+        "stepTimeoutMs": (100, 300),
+        "pollMs": (80,),
+    },
+    fakes={**{f"{service}-db": FakePostgres for service in SERVICES}, "broker": FakeRabbitMQ},
+    adjust=_adjust,
+)
+
+
+class ShopCase(HostedCase, frozen=True, kw_only=True, rename="camel", forbid_unknown_fields=True):
+    """A reproducible run of the shop."""
+
+    simulated = SIMULATED
+    speech = speech_of(SYSTEM, {"coordinator": "leader"}, routine=Alive)
+
+
+SIMULATION = ShopCase.simulation()

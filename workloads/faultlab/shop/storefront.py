@@ -1,0 +1,125 @@
+"""The customers' commands, which the orders service takes, and the audit of all databases."""
+
+import re
+from typing import Any, Final, Protocol
+
+import msgspec
+
+from faultlab.contract.shop import LOCKED, MAX_UNITS, PRICES, PROGRESS, SERVICES, Books, Order
+from faultlab.runtime.hosted.protocol import Answer, Request
+
+from .member import Member, Unavailable
+from .servers import commands
+from .services.contract import STEPS
+from .services.database import Database
+from .services.orders import EXISTS, FIND, LATEST, TOO_LATE
+from .transactions.coordinators import NoCoordinator
+
+_NAME: Final = re.compile(rb"[\w.:-]{1,80}")
+_LATEST_ORDERS: Final = 10
+_READ_TIMEOUT_MS: Final = 5000
+_AUDIT_WAIT_MS: Final = 3000
+_REPLIES: Final[dict[str, bytes | str]] = {
+    **{state: state.encode() for state in PROGRESS},
+    **{step.refused: b"rejected" for step in STEPS},
+    TOO_LATE: b"declined",
+    EXISTS: "-ERR an order of this name exists",
+    commands.LOCKED: f"-{LOCKED} another transaction holds a row that this one needs; nothing happened",
+}
+
+
+class Transactions(Protocol):
+    """Both return the order's state or a refusal, and raise Unavailable or NoCoordinator."""
+
+    async def place(self, order: Order) -> str: ...
+
+    async def cancel(self, order: Order) -> str: ...
+
+
+class Storefront:
+    """Validates each command and answers it."""
+
+    def __init__(self, member: Member, database: Database, transactions: Transactions) -> None:
+        self._member, self._database, self._transactions = member, database, transactions
+        self._commands = {
+            "ORDER": self._order,
+            "CANCEL": self._cancel,
+            "ORDERS": self._read,
+            "AUDIT": self._audit,
+        }
+        member.on(Request, self._serve)
+
+    async def _serve(self, request: Request) -> None:
+        result: bytes | str = "-ERR write each argument with at most 80 letters, digits and _.:-"
+        if all(map(_NAME.fullmatch, request.args)):
+            try:
+                result = await self._commands[request.command](*(each.decode() for each in request.args))
+            except NoCoordinator:
+                result = "-TRYAGAIN no coordinator is running; nothing happened"
+            except Unavailable as error:
+                result = f"-UNKNOWN {error}"
+        self._member.send(request.sender, Answer, result)
+
+    async def _order(self, *arguments: str) -> bytes | str:
+        customer, name, item, units = arguments
+        if item not in PRICES:
+            return f"-ERR there is no {item}; the shop has {', '.join(PRICES)}"
+        if not units.isdigit() or not 1 <= int(units) <= MAX_UNITS:
+            return f"-ERR order 1 to {MAX_UNITS} units"
+        return _reply(await self._transactions.place(Order(name, customer, item, int(units))))
+
+    async def _cancel(self, *arguments: str) -> bytes | str:
+        customer, name = arguments
+        rows = await self._database.query(FIND, id=name, customer=customer)
+        return _reply(await self._transactions.cancel(Order(*rows[0])) if rows else TOO_LATE)
+
+    async def _read(self, *arguments: str) -> bytes | str:
+        """The orders after the customer's name are those that she has placed and not yet seen."""
+        member, (customer, *unseen) = self._member, arguments
+        if not member.settings.read_model:
+            rows = await self._database.query(LATEST, customer=customer, limit=_LATEST_ORDERS)
+            return msgspec.json.encode({row[0]: row[1] for row in reversed(rows)})
+        projector = member.rng.choice(member.group["projector"])
+        states = await member.ask(
+            projector, "orders", customer, unseen, _LATEST_ORDERS, timeout_ms=_READ_TIMEOUT_MS
+        )
+        return msgspec.json.encode(states)
+
+    async def _audit(self, *arguments: str) -> bytes | str:
+        """Four databases have no common snapshot, so this waits until no member has had work for a while."""
+        member, (customer,) = self._member, arguments
+        deadline_ms = member.tasks.now_ms + _AUDIT_WAIT_MS
+        while busy := await self._find_busy():
+            if member.tasks.now_ms >= deadline_ms:
+                return f"-TRYAGAIN {busy} is still at work"
+            await member.tasks.sleep(member.settings.poll_ms // 2)
+        found = {role: await member.ask(member.group[role][0], "books", customer) for role in SERVICES}
+        projected = {name: await member.ask(name, "books", customer) for name in member.group["projector"]}
+        return msgspec.json.encode(books_of(found, projected))
+
+    async def _find_busy(self) -> str | None:
+        for role in (*SERVICES, "coordinator", "projector"):
+            for name in self._member.group[role]:
+                if not await self._member.ask(name, "idle"):
+                    return name
+        return None
+
+
+def books_of(services: dict[str, Any], projectors: dict[str, Any]) -> Books:
+    """Combines the rows and the total of each service with the states and the mails of each projector."""
+    return msgspec.convert(
+        {
+            "orders": services["orders"][0],
+            "ledger": [entry for step in STEPS for entry in services[step.service][0]],
+            "spent": services["payments"][1],
+            "unitsTaken": services["inventory"][1],
+            "unitsShipped": services["shipping"][1],
+            "readModels": {name: states for name, (states, _) in projectors.items()},
+            "mails": {order: count for _, mails in projectors.values() for order, count in mails.items()},
+        },
+        Books,
+    )
+
+
+def _reply(result: str) -> bytes | str:
+    return _REPLIES.get(result, "-TRYAGAIN the transaction was aborted; nothing happened")

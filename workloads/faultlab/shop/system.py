@@ -1,0 +1,133 @@
+"""Describes the shop to its hosts, and assembles each role from the settings."""
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final, get_args
+
+from faultlab.contract.group import GroupMember
+from faultlab.contract.shop import SERVICES, Rule, Settings
+from faultlab.runtime.hosted.protocol import Group, MemberContext
+from faultlab.runtime.hosted.system import Command, Driver, HostedSystem
+from faultlab.runtime.resp.handler import CommandSpec, Kind
+
+from .member import Ask, Kept, Member, Reply
+from .projector import Projector
+from .servers.commands import Envelope
+from .services.contract import STEPS, Service, moment_before
+from .services.database import Database
+from .services.inventory import INVENTORY
+from .services.orders import EVENT_SOURCED, ROWS
+from .services.payments import PAYMENTS
+from .services.shipping import SHIPPING
+from .storefront import Storefront
+from .transactions import none, saga
+from .transactions import two_phase_commit as two_phase
+from .transactions.coordinators import Alive
+from .transactions.orchestrator import Orchestrator
+
+_PARTS: Final[dict[str, tuple[Callable[..., Any], ...]]] = {
+    "none": (none.Caller, none.CallingOrders, none.Callee),
+    "twoPhaseCommit": (two_phase.Coordinator, two_phase.CommittingOrders, two_phase.Participant),
+    "saga": (Orchestrator, saga.SagaOrders, saga.SagaStep),
+}
+"""For each kind of transaction: the coordinator, the orders service, and any other service."""
+
+
+def service_of(role: str, settings: Settings) -> Service:
+    orders = EVENT_SOURCED if settings.orders == "eventSourced" else ROWS
+    return next(service for service in (orders, INVENTORY, PAYMENTS, SHIPPING) if service.name == role)
+
+
+def _assemble(role: str, context: MemberContext, kept: Kept) -> Member:
+    member = Member(context, kept)
+    coordinator, orders, other = _PARTS[member.settings.transactions]
+    if role == "coordinator":
+        coordinator(member)
+    elif role == "projector":
+        Projector(member)
+    else:
+        database = Database(member, service_of(role, member.settings))
+        if role == "orders":
+            Storefront(member, database, orders(member, database))
+        else:
+            other(member, database)
+    member.tasks.run()
+    return member
+
+
+def _check_settings(settings: Settings, group: Group) -> None:
+    is_saga = settings.transactions == "saga"
+    needed = {"coordinator": settings.has_coordinator, "broker": is_saga, "projector": settings.read_model}
+    for role, is_needed in needed.items():
+        if is_needed != bool(group[role]):
+            raise ValueError(f"these settings need {'a' if is_needed else 'no'} member with the role {role}")
+    if settings.read_model and not is_saga:
+        raise ValueError("readModel needs the events of transactions: saga")
+    if is_saga and len(group["coordinator"]) > 1:
+        raise ValueError("sagas have one orchestrator, because its log is its own")
+
+
+# The drivers are imported late: a member loads only those that it calls, and the simulator none.
+
+
+def _postgres(server: GroupMember) -> Driver:
+    from .servers.postgres import Postgres
+
+    return Postgres(server)
+
+
+def _rabbitmq(server: GroupMember) -> Driver:
+    from .servers.rabbitmq import RabbitMQ
+
+    return RabbitMQ(server)
+
+
+def _command(name: str, arity: int, kind: Kind, summary: str) -> tuple[str, Command]:
+    return name.upper(), Command(CommandSpec(name, arity, kind, summary), ("orders",))
+
+
+SYSTEM = HostedSystem(
+    name="shop",
+    roles={role: partial(_assemble, role) for role in (*SERVICES, "coordinator", "projector")},
+    optional_roles=("coordinator", "projector", "broker"),
+    drivers={**{f"{service}-db": _postgres for service in SERVICES}, "broker": _rabbitmq},
+    first=Kept(),
+    table=dict[str, Envelope | int],
+    messages=Ask
+    | Reply
+    | Alive
+    | two_phase.Begin
+    | two_phase.Prepare
+    | two_phase.Vote
+    | two_phase.Decision
+    | two_phase.Finished
+    | two_phase.Inquiry,
+    commands=dict(
+        (
+            _command("order", 5, Kind.WRITE, "ORDER customer name item units: place an order."),
+            _command("cancel", 3, Kind.WRITE, "CANCEL customer name: cancel a confirmed order."),
+            _command(
+                "orders", -2, Kind.READ, "ORDERS customer [unseen...]: the states of her latest orders."
+            ),
+            _command("audit", 2, Kind.READ, "AUDIT customer: what all databases say, once the shop is idle."),
+        )
+    ),
+    own_rules=get_args(Rule),
+    settings=Settings,
+    check_settings=_check_settings,
+    moments=(
+        *(
+            "prepared",
+            "decided",
+            "unconfirmed",
+            "beforeCommit",
+            "stepSent",
+            "refundSent",
+            "received",
+            "halfWritten",
+        ),
+        *(moment_before(action) for step in STEPS for action in (step.action, step.compensation)),
+    ),
+    patience_s=5.0,
+    slow_links=True,
+)

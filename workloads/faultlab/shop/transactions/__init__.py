@@ -1,0 +1,1 @@
+"""The ways to carry an order through the services: none, two-phase commit, and sagas."""

@@ -1,0 +1,40 @@
+"""How the orders service finds a coordinator, when there is no broker between them."""
+
+from itertools import count
+
+from faultlab.runtime.hosted.protocol import Message
+
+from ..member import Member
+
+
+class Alive(Message):
+    """A coordinator's heartbeat."""
+
+
+class NoCoordinator(Exception):
+    """None is alive, so nothing was begun."""
+
+
+async def announce(member: Member) -> None:
+    """Sends a coordinator's heartbeats, for ever."""
+    while True:
+        member.send(member.group["orders"], Alive)
+        await member.tasks.sleep(member.settings.poll_ms // 5)
+
+
+class Coordinators:
+    """Takes turns among the coordinators that were heard recently."""
+
+    def __init__(self, member: Member) -> None:
+        self._member = member
+        self._heard_ms: dict[str, int] = {}
+        self._turns = count()
+        member.on(Alive, lambda alive: self._heard_ms.update({alive.sender: member.tasks.now_ms}))
+
+    def choose(self) -> str:
+        """Raises NoCoordinator."""
+        since_ms = self._member.tasks.now_ms - self._member.settings.poll_ms
+        alive = sorted(name for name, heard_ms in self._heard_ms.items() if heard_ms >= since_ms)
+        if not alive:
+            raise NoCoordinator
+        return alive[next(self._turns) % len(alive)]

@@ -1,0 +1,91 @@
+"""No transaction at all: the coordinator calls one service after another, and each commits by itself.
+
+It undoes the earlier steps when a service refuses, so all is well without faults. But it keeps no log, and
+does not know what became of a call that timed out, so a fault leaves the order where it was.
+"""
+
+import msgspec
+
+from faultlab.contract.shop import Order
+
+from ..member import Member
+from ..services.contract import STEPS, Step, moment_before
+from ..services.database import Database
+from .coordinators import Coordinators, announce
+
+
+class Caller:
+    """The coordinator. It has the other protocols' moments where they hurt, so that the same faults apply."""
+
+    def __init__(self, member: Member) -> None:
+        self._member = member
+        self._calls = 0
+        member.offer("place", self._place)
+        member.offer("cancel", self._cancel)
+        member.tasks.spawn(announce(member))
+        member.tasks.spawn(member.watch_idle("calls", lambda: not self._calls))
+
+    async def _place(self, order: object) -> str:
+        if refusal := await self._call("orders", "place:pending", order):
+            return refusal
+        for number, step in enumerate(STEPS):
+            if await self._call(step.service, step.action, order):
+                await self._undo(STEPS[:number], order)
+                return await self._call("orders", "rejected", order) or "rejected"
+            if step.action == "charge":
+                await self._member.reach("prepared", "decided", "stepSent")
+        return await self._call("orders", "confirmed", order) or "confirmed"
+
+    async def _cancel(self, order: object) -> str:
+        if refusal := await self._call("orders", "cancelling", order):
+            return refusal
+        await self._undo(STEPS, order)
+        return await self._call("orders", "cancelled", order) or "cancelled"
+
+    async def _undo(self, steps: tuple[Step, ...], order: object) -> None:
+        for step in reversed(steps):
+            await self._call(step.service, step.compensation, order)
+            if step.compensation == "refund":
+                await self._member.reach("refundSent")
+
+    async def _call(self, service: str, action: str, order: object) -> str | None:
+        """Returns the service's refusal, if any. Raises Unavailable, which abandons the order."""
+        member = self._member
+        worker = member.rng.choice(member.group[service])
+        member.polled("calls", idle=False)
+        self._calls += 1
+        try:
+            timeout_ms = member.settings.step_timeout_ms
+            refusal: str | None = await member.ask(worker, "act", action, order, timeout_ms=timeout_ms)
+        finally:
+            self._calls -= 1
+        return refusal
+
+
+class Callee:
+    """A service that commits each action when it is asked."""
+
+    def __init__(self, member: Member, database: Database) -> None:
+        self._member, self._database = member, database
+        member.offer("act", self._act)
+
+    async def _act(self, action: str, order: object) -> str | None:
+        database = self._database
+        if database.service.name != "orders":
+            await self._member.reach(moment_before(action))
+        transaction = database.transaction(msgspec.convert(order, Order), database.service.actions[action])
+        return (await database.run(transaction)).refusal
+
+
+class CallingOrders(Callee):
+    """The orders service: hands each order to a coordinator, and waits for the result."""
+
+    def __init__(self, member: Member, database: Database) -> None:
+        super().__init__(member, database)
+        self._coordinators = Coordinators(member)
+
+    async def place(self, order: Order) -> str:
+        return str(await self._member.ask(self._coordinators.choose(), "place", order))
+
+    async def cancel(self, order: Order) -> str:
+        return str(await self._member.ask(self._coordinators.choose(), "cancel", order))

@@ -1,0 +1,102 @@
+"""The orchestrator of sagas: one state machine for each order, whose state is the command that it sent last.
+
+It stores a state before it sends that state's command, and after a restart sends the command again. It gives
+up on a step that takes too long, and compensates that step too, because it may yet happen. It never gives up
+on a compensation.
+"""
+
+from typing import Final
+
+from faultlab.contract.shop import short
+
+from ..member import Member, Unavailable
+from ..messaging.broker import Broker
+from ..messaging.routes import CANCELLING, PLACED
+from ..servers.commands import Delivery, Envelope
+
+_TIMEOUT: Final = "timeout"
+_NEXT: Final = {
+    (None, PLACED): "reserve",
+    ("reserve", "reserved"): "charge",
+    ("reserve", "outOfStock"): "close",
+    ("reserve", _TIMEOUT): "release",
+    ("charge", "charged"): "ship",
+    ("charge", "declined"): "release",
+    ("charge", _TIMEOUT): "refund",
+    ("ship", "shipped"): "confirm",
+    ("ship", "undeliverable"): "refund",
+    ("ship", _TIMEOUT): "recall",
+    (None, CANCELLING): "recall",
+    ("recall", "recalled"): "refund",
+    ("refund", "refunded"): "release",
+    ("release", "released"): "close",
+}
+"""From the last command and what came of it to the next command. Anything else is late or a duplicate."""
+_LAST: Final = ("confirm", "close")
+_PROGRESS: Final = {"charge": "markReserved", "ship": "markCharged"}
+"""What the orders service is told along with a command, so that customers can follow their order."""
+_MOMENTS: Final = {"refund": ("refundSent",), "ship": ("prepared", "decided")}
+"""Those of two-phase commit come between charge and shipment, so that the same faults apply to sagas."""
+_FINISHED: Final = "finished"
+"""A finished saga keeps its row, or a duplicate of its first event would begin it again."""
+
+
+class Orchestrator:
+    """Its table holds each saga's current command."""
+
+    def __init__(self, member: Member) -> None:
+        self._member = member
+        self._broker = Broker(member, "coordinator", self._handle)
+        self._running = 0
+        unfinished = {key: each for key, each in member.table.items() if each.kind != _FINISHED}
+        if unfinished and member.rule != "forgetSagas":
+            commands = {each.order.id: each.kind for each in unfinished.values()}
+            listed = ", ".join(f"{short(order)} at {kind}" for order, kind in list(commands.items())[:5])
+            member.report("SagasResumed", f"resumes the sagas in its log: {listed}", commands=commands)
+            for key in unfinished:
+                member.tasks.spawn(self._run(key))
+        member.tasks.spawn(member.watch_idle("sagas", lambda: not self._running))
+
+    async def _handle(self, delivery: Delivery) -> None:
+        event = delivery.envelope
+        key = event.order.id + ("/cancel" if event.cancelled else "")
+        is_new = key not in self._member.table
+        if self._advance(key, event, event.kind) and is_new:
+            self._member.tasks.spawn(self._run(key))
+
+    def _advance(self, key: str, about: Envelope, result: str) -> bool:
+        table = self._member.table
+        command = _NEXT.get((table[key].kind if key in table else None, result))
+        if command is not None:
+            table[key] = Envelope(command, about.order, about.cancelled)
+            self._member.tasks.wake(key)
+        return command is not None
+
+    async def _run(self, key: str) -> None:
+        member, table = self._member, self._member.table
+        self._running += 1
+        while True:
+            command: Envelope = table[key]
+            await self._send(command)
+            if command.kind in _LAST:
+                break
+            if table[key] == command:
+                await member.reach("stepSent", *_MOMENTS.get(command.kind, ()))
+            timeout_ms = member.settings.step_timeout_ms if (command.kind, _TIMEOUT) in _NEXT else None
+            if table[key] == command and not await member.tasks.wait(key, timeout_ms):
+                self._give_up(key, command)
+        table[key] = Envelope(_FINISHED, command.order)
+        self._running -= 1
+
+    def _give_up(self, key: str, command: Envelope) -> None:
+        if self._member.table[key] == command and self._advance(key, command, _TIMEOUT):
+            text = f"gives up on {command.kind} for {short(command.order.id)}, and compensates"
+            self._member.report("StepTimedOut", text, "detail", order=command.order.id, action=command.kind)
+
+    async def _send(self, command: Envelope) -> None:
+        progress = [Envelope(_PROGRESS[command.kind], command.order)] if command.kind in _PROGRESS else []
+        while True:
+            try:
+                return await self._broker.publish([*progress, command])
+            except Unavailable:
+                await self._member.tasks.sleep(self._member.settings.poll_ms // 2)

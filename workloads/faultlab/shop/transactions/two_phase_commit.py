@@ -1,0 +1,252 @@
+"""Two-phase commit with presumed abort (Mohan, Lindsay and Obermarck, 1986), on PREPARE TRANSACTION.
+
+1. The coordinator asks every participant to prepare. One that votes yes has made its changes durable, holds
+   its locks, and may no longer decide by itself.
+2. If all vote yes, the coordinator logs the commit. That write is the decision. It repeats the decision until
+   all have confirmed it, and then forgets it.
+
+An abort is not logged: a participant that asks about an unknown transaction is told to abort. Until it gets
+an answer it is *in doubt*, and everybody who needs its rows waits with it.
+"""
+
+from typing import Final
+
+from faultlab.contract.shop import SERVICES, Order, short
+from faultlab.runtime.hosted.protocol import Message
+
+from ..member import Member, Unavailable
+from ..servers.commands import Envelope, Finish, ListPrepared, Prepared
+from ..services.contract import STEPS
+from ..services.database import Database, once
+from .coordinators import Coordinators, announce
+
+_ACTIONS: Final = {
+    "place": {"orders": "place:confirmed", **{step.service: step.action for step in STEPS}},
+    "cancel": {"orders": "cancelled", **{step.service: step.compensation for step in STEPS}},
+}
+_ABORTED: Final = "aborted"
+_IN_DOUBT_POLLS: Final = 3
+"""A transaction that stays prepared for this many polls is reported."""
+
+
+class Begin(Message):
+    kind: str
+    order: Order
+
+
+class Prepare(Message):
+    name: str
+    """The transaction's name: `COORDINATOR NUMBER ORDER`."""
+    kind: str
+    order: Order
+
+
+class Vote(Message):
+    name: str
+    refusal: str | None
+    """None is yes."""
+
+
+class Decision(Message):
+    name: str
+    refusal: str | None
+    """None is commit."""
+
+
+class Finished(Message):
+    name: str
+
+
+class Inquiry(Message):
+    name: str
+
+
+class Coordinator:
+    """Its table is the log of commits that not all participants have confirmed."""
+
+    def __init__(self, member: Member) -> None:
+        self._member = member
+        self._votes: dict[str, dict[str, str | None]] = {}
+        self._unconfirmed: dict[str, set[str]] = {}
+        member.on(Begin, self._begin)
+        member.on(Vote, self._count)
+        member.on(Finished, self._confirm)
+        member.on(Inquiry, self._answer)
+        member.tasks.spawn(announce(member))
+        member.tasks.spawn(member.watch_idle("transactions", lambda: not (self._votes or self._unconfirmed)))
+        for name in member.table:
+            member.tasks.spawn(self._commit(name))
+
+    async def _begin(self, begin: Begin) -> None:
+        member = self._member
+        name = f"{member.name} {member.rng.getrandbits(48):x} {begin.order.id}"
+        participants = [member.group[service][0] for service in SERVICES]
+        self._votes[name] = {}
+        member.send(participants, Prepare, name, begin.kind, begin.order)
+        await member.tasks.wait(name, member.settings.step_timeout_ms)
+        votes = [self._votes[name].get(each, _ABORTED) for each in participants]
+        if refusal := next(filter(None, votes), None):
+            del self._votes[name]
+            member.send(participants, Decision, name, refusal)
+            return
+        await member.reach("prepared")
+        del self._votes[name]
+        if member.rule != "forgetDecision":
+            member.table[name] = Envelope(begin.kind, begin.order)
+        member.moment("decided")
+        await self._commit(name)
+
+    async def _commit(self, name: str) -> None:
+        member = self._member
+        waiting = self._unconfirmed[name] = {member.group[service][0] for service in SERVICES}
+        while waiting:
+            member.send(sorted(waiting), Decision, name, None)
+            if not await member.tasks.wait(("confirmed", name), member.settings.poll_ms):
+                member.moment("unconfirmed")
+        del self._unconfirmed[name]
+        member.table.pop(name, None)
+
+    def _count(self, vote: Vote) -> None:
+        if (votes := self._votes.get(vote.name)) is not None:
+            votes.setdefault(vote.sender, vote.refusal)
+            if len(votes) == len(SERVICES):
+                self._member.tasks.wake(vote.name)
+
+    def _confirm(self, finished: Finished) -> None:
+        if waiting := self._unconfirmed.get(finished.name):
+            waiting.discard(finished.sender)
+            if not waiting:
+                self._member.tasks.wake(("confirmed", finished.name))
+
+    def _answer(self, inquiry: Inquiry) -> None:
+        name = inquiry.name
+        if name not in self._votes:
+            committed = name in self._unconfirmed or name in self._member.table
+            self._member.send(inquiry.sender, Decision, name, None if committed else _ABORTED)
+
+
+class Participant:
+    """Keeps nothing itself: its database knows what is prepared, also after a crash of either."""
+
+    def __init__(self, member: Member, database: Database) -> None:
+        self._member, self._database = member, database
+        self._polls: dict[str, int] = {}
+        """How often each transaction has been seen prepared."""
+        self._pending: dict[str, Decision] = {}
+        """The decisions that arrived while the database was down."""
+        member.on(Prepare, self._prepare)
+        member.on(Decision, self._finish)
+        member.tasks.spawn(self._inquire())
+
+    async def _prepare(self, prepare: Prepare) -> None:
+        database = self._database
+        action = database.service.actions[_ACTIONS[prepare.kind][database.service.name]]
+        # A duplicate of this message must not prepare again what has been committed.
+        transaction = database.transaction(prepare.order, (once(prepare.name), *action))
+        try:
+            refusal = (await database.run(transaction._replace(prepare_as=prepare.name))).refusal
+        except Unavailable:
+            refusal = _ABORTED
+        self._member.send(prepare.sender, Vote, prepare.name, refusal)
+
+    async def _finish(self, decision: Decision) -> None:
+        name, commit = decision.name, decision.refusal is None
+        if commit:
+            await self._member.reach("beforeCommit")
+        try:
+            await self._member.execute(self._database.server, Finish(name, commit))
+        except Unavailable:
+            self._pending |= {name: decision} if name in self._polls else {}
+            return
+        if self._polls.pop(name, 0) >= _IN_DOUBT_POLLS:
+            text = f"{'commits' if commit else 'aborts'} {short(_order_of(name))}, and releases its locks"
+            self._member.report("DoubtResolved", text, order=_order_of(name), committed=commit)
+        if commit:
+            self._member.send(decision.sender, Finished, name)
+
+    async def _inquire(self) -> None:
+        member, reconnected = self._member, False
+        while True:
+            try:
+                prepared: list[Prepared] = await member.execute(self._database.server, ListPrepared())
+            except Unavailable:
+                member.polled("prepared", idle=False)
+                reconnected = True
+            else:
+                member.polled("prepared", idle=not prepared)
+                self._polls = {each.name: self._polls.get(each.name, 0) + 1 for each in prepared}
+                pending, self._pending = self._pending, {}
+                for each in prepared:
+                    if each.name in pending:
+                        member.tasks.spawn(self._finish(pending[each.name]))
+                    else:
+                        self._doubt(each, reconnected)
+                reconnected = False
+            await member.tasks.sleep(member.settings.poll_ms)
+
+    def _doubt(self, prepared: Prepared, reconnected: bool) -> None:
+        member, (name, tables) = self._member, prepared
+        coordinator, order, polls = name.partition(" ")[0], _order_of(name), self._polls[name]
+        if polls > 1:
+            member.send(coordinator, Inquiry, name)
+        locks = [table for table in tables if table not in ("inbox", "ledger")]
+        if polls == _IN_DOUBT_POLLS:
+            held = f", and keeps its rows in {' and '.join(locks)} locked" if locks else ""
+            member.report("InDoubt", f"is in doubt about {short(order)}{held}", order=order, tables=locks)
+        if polls > 1 and reconnected:
+            text = f"has its database back, in which {short(order)} is still prepared"
+            member.report("StillPrepared", text, order=order, tables=locks)
+        if polls > _IN_DOUBT_POLLS and member.rule == "abortInDoubt":
+            member.tasks.spawn(self._finish(Decision(coordinator, member.name, name, _ABORTED)))
+
+
+class CommittingOrders(Participant):
+    """The orders service: a participant that also begins transactions, and tells customers the decision."""
+
+    def __init__(self, member: Member, database: Database) -> None:
+        super().__init__(member, database)
+        self._coordinators = Coordinators(member)
+        self._requests: dict[str, str | None] = {}
+        """For each order that a customer waits for, the one transaction that may commit it."""
+
+    async def place(self, order: Order) -> str:
+        return await self._transact("place", order) or "confirmed"
+
+    async def cancel(self, order: Order) -> str:
+        return await self._transact("cancel", order) or "cancelled"
+
+    async def _transact(self, kind: str, order: Order) -> str | None:
+        member = self._member
+        if order.id in self._requests:
+            return _ABORTED
+        member.send(self._coordinators.choose(), Begin, kind, order)
+        self._requests[order.id] = None
+        decision = await member.tasks.wait(("decision", order.id), member.settings.step_timeout_ms * 5 // 4)
+        del self._requests[order.id]
+        if decision is None:
+            raise Unavailable("the coordinator has not announced a decision")
+        refusal: str | None = decision.refusal
+        return refusal
+
+    def _is_awaited(self, name: str) -> bool:
+        """A duplicated Begin makes two transactions. Only the first that this service hears of counts."""
+        order = _order_of(name)
+        if order in self._requests and self._requests[order] is None:
+            self._requests[order] = name
+        return self._requests.get(order) == name
+
+    async def _prepare(self, prepare: Prepare) -> None:
+        if self._is_awaited(prepare.name):
+            await super()._prepare(prepare)
+        else:
+            self._member.send(prepare.sender, Vote, prepare.name, _ABORTED)
+
+    async def _finish(self, decision: Decision) -> None:
+        awaited = self._is_awaited(decision.name)
+        await super()._finish(decision)
+        if awaited:
+            self._member.tasks.wake(("decision", _order_of(decision.name)), decision)
+
+
+def _order_of(name: str) -> str:
+    return name.rpartition(" ")[2]
