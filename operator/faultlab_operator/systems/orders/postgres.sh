@@ -8,6 +8,7 @@ new=$PGDATA.new
 settings=(
   -k /tmp --listen_addresses='*' --hba_file=/tmp/pg_hba.conf --max_connections=60 --max_prepared_transactions=200
   --shared_buffers=16MB --max_wal_size=64MB --min_wal_size=8MB --jit=off
+  --wal_keep_size=16MB  # Or the checkpoint of one copy removes the log that another still needs.
 )
 printf '%s\n' 'local all all trust' 'host postgres,replication shop all trust' >/tmp/pg_hba.conf
 
