@@ -8,6 +8,7 @@ import secrets
 import signal
 from collections.abc import Mapping
 from contextlib import ExitStack, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -227,12 +228,14 @@ class ContainerRunner:
         self.log = self._open_log()
         self._audience = Audience(self.log)
         self._event("Created", f"Created container: {self.state.name}")
+        directory = state_file.prepare(self._context.run, self.state.container_id)
+        created = partial(state_file.write, directory, self._around.pod["metadata"], self.state.name)
         try:
-            process = self._process = await self._context.launcher.run(launch, self._audience.feed)
+            process = self._process = await self._context.launcher.run(launch, self._audience.feed, created)
         except StartFailed as error:
+            state_file.remove(self._context.run, self.state.container_id)
             self.log.close()
             return self._start_failed(str(error))
-        state_file.write(self._context.run, self.state.container_id, process.pid)
         self._event("Started", f"Started container {self.state.name}")
         started_at = now()
         self.state.state = {"running": {"startedAt": started_at}}

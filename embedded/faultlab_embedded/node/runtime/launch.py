@@ -20,11 +20,16 @@ from faultlab_embedded.node.runtime.rootfs import Bind
 from faultlab_embedded.node.runtime.stdio import Ends, Input, Stdio
 
 START_TIMEOUT_S = 60.0
+CREATED_S = 0.05
+"""How long a created container waits before its program runs, like one between runc's `create` and `start`.
+An agent that keeps the member down attaches in that time."""
 _SHIM = str(Path(__file__).with_name("shim.py"))
 _CHUNK = 65536
 
 Output = Callable[[str, bytes], None]
 """Receives ("stdout" or "stderr", bytes); empty bytes mean the stream's end."""
+Created = Callable[[int], None]
+"""Receives the PID of a container's process before it runs the program."""
 
 
 class StartFailed(Exception):
@@ -103,7 +108,7 @@ class Launcher:
     def __init__(self, reaper: Reaper) -> None:
         self._reaper = reaper
 
-    async def run(self, launch: Launch, output: Output) -> Process:
+    async def run(self, launch: Launch, output: Output, created: Created | None = None) -> Process:
         """Starts a container. Raises StartFailed."""
         spec = {
             "mode": "run",
@@ -121,7 +126,7 @@ class Launcher:
             "user": launch.user,
         }
         ends = Ends.terminal() if launch.terminal else Ends.pipes(stdin=launch.stdin)
-        return await self._read_report(spec, dict(launch.namespaces), ends, output)
+        return await self._read_report(spec, dict(launch.namespaces), ends, output, created)
 
     async def execute(self, pid: int, extra: Extra, output: Output) -> Process:
         """Starts a process beside the one with `pid`, in all its namespaces. Raises StartFailed."""
@@ -135,7 +140,12 @@ class Launcher:
             return await self._start({**extra.spec(), "terminal": terminal}, namespaces, stdio)
 
     async def _read_report(
-        self, spec: Mapping[str, Any], namespaces: dict[str, int], ends: Ends, output: Output
+        self,
+        spec: Mapping[str, Any],
+        namespaces: dict[str, int],
+        ends: Ends,
+        output: Output,
+        created: Created | None = None,
     ) -> Process:
         """Starts a process whose output goes to `output`."""
         silent = {"stdout", "stderr"}
@@ -145,7 +155,9 @@ class Launcher:
         for name in silent:
             output(name, b"")
         try:
-            process = await self._start({**spec, "terminal": ends.is_terminal}, namespaces, ends.theirs)
+            process = await self._start(
+                {**spec, "terminal": ends.is_terminal}, namespaces, ends.theirs, created
+            )
         except BaseException:
             if ends.stdin is not None:
                 os.close(ends.stdin)
@@ -155,23 +167,42 @@ class Launcher:
         process.input = ends.input()
         return process
 
-    async def _start(self, spec: Mapping[str, Any], namespaces: dict[str, int], stdio: Stdio) -> Process:
+    async def _start(
+        self,
+        spec: Mapping[str, Any],
+        namespaces: dict[str, int],
+        stdio: Stdio,
+        created: Created | None = None,
+    ) -> Process:
         """Descriptors in `namespaces` and `stdio` stay the caller's."""
         with ExitStack() as ours:
             status_read, status_write = os.pipe()
             ours.callback(os.close, status_read)
+            gate = ours.enter_context(ExitStack())
             with ExitStack() as shims:
+                passed = list(namespaces.values())
+                if created:
+                    gate_read, gate_write = os.pipe()
+                    shims.callback(os.close, gate_read)
+                    gate.callback(os.close, gate_write)
+                    spec = {**spec, "gateFd": gate_read}
+                    passed.append(gate_read)
                 shims.callback(os.close, status_write)
                 document = os.memfd_create("container")
                 shims.callback(os.close, document)
                 spec = {**spec, "namespaces": namespaces, "statusFd": status_write}
                 os.write(document, json.dumps(spec).encode())
                 os.lseek(document, 0, os.SEEK_SET)
-                shim = self._spawn(document, status_write, stdio, list(namespaces.values()))
+                shim = self._spawn(document, status_write, stdio, passed)
             received = bytearray()
             try:
                 async with asyncio.timeout(START_TIMEOUT_S):
-                    await _read_all(status_read, received)
+                    await _read(status_read, received, until=b"\n")
+                    if created and (pid := _pid_in(received.decode(errors="replace").splitlines())):
+                        created(pid)
+                        await asyncio.sleep(CREATED_S)
+                    gate.close()
+                    await _read(status_read, received)
             except TimeoutError as error:
                 _abandon(shim, received)
                 text = f"the container did not start within {START_TIMEOUT_S:.0f} s"
@@ -180,13 +211,13 @@ class Launcher:
         renice_session(process.pid, spec["niceness"], process.exited)
         return process
 
-    def _spawn(self, document: int, status: int, stdio: Stdio, namespaces: list[int]) -> int:
+    def _spawn(self, document: int, status: int, stdio: Stdio, passed: list[int]) -> int:
         shim = subprocess.Popen(
             [sys.executable, "-I", "-S", _SHIM, str(document)],
             stdin=stdio.stdin,
             stdout=stdio.stdout,
             stderr=stdio.stderr,
-            pass_fds=(document, status, *namespaces),
+            pass_fds=(document, status, *passed),
             cwd="/",
             env={},
         )
@@ -231,8 +262,8 @@ def _abandon(shim: int, received: bytearray) -> None:
         os.kill(_pid_in(received.decode(errors="replace").splitlines()) or shim, signal.SIGKILL)
 
 
-async def _read_all(fd: int, data: bytearray) -> None:
-    """Collects a pipe's bytes until its end."""
+async def _read(fd: int, data: bytearray, until: bytes | None = None) -> None:
+    """Collects a pipe's bytes until its end, or until they contain `until`."""
     loop = asyncio.get_running_loop()
     done: asyncio.Future[None] = loop.create_future()
     os.set_blocking(fd, False)
@@ -243,7 +274,7 @@ async def _read_all(fd: int, data: bytearray) -> None:
         except BlockingIOError:
             return
         data.extend(piece)
-        if not piece and not done.done():
+        if (not piece or (until and until in data)) and not done.done():
             done.set_result(None)
 
     loop.add_reader(fd, readable)

@@ -91,6 +91,9 @@ def _become(spec: dict[str, Any]) -> None:
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
+    if (gate := spec.get("gateFd")) is not None:
+        os.read(gate, 1)  # Returns when the node closes the other end.
+        os.close(gate)
     argv, env = spec["argv"], spec["env"]
     os.execve(_find(argv[0], env.get("PATH", os.defpath)), argv, env)
 

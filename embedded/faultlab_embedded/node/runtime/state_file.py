@@ -4,17 +4,25 @@ from __future__ import annotations
 
 import json
 import shutil
+from collections.abc import Mapping
 from pathlib import Path
 
 _NAMESPACES = {"NEWNET": "net", "NEWPID": "pid", "NEWNS": "mnt", "NEWUTS": "uts", "NEWIPC": "ipc"}
 
 
-def write(run: Path, container_id: str, pid: int) -> None:
-    """Writes the state file of a started container; PIDs are as the world sees them."""
+def prepare(run: Path, container_id: str) -> Path:
+    """Makes the container's directory, which tells agents that a container is being created."""
     directory = run / "containers" / container_id
     directory.mkdir(parents=True, exist_ok=True)
+    return directory
+
+
+def write(directory: Path, pod: Mapping[str, str], container: str, pid: int) -> None:
+    """Writes the state file of a created container. `pod` is its metadata; PIDs are the world's."""
+    names = {"sandbox-namespace": pod["namespace"], "sandbox-name": pod["name"], "container-name": container}
     state = {
-        "id": container_id,
+        "id": directory.name,
+        "config": {"labels": [f"io.kubernetes.cri.{key}={name}" for key, name in names.items()]},
         "init_process_pid": pid,
         "namespace_paths": {kind: f"/proc/{pid}/ns/{name}" for kind, name in _NAMESPACES.items()},
     }
