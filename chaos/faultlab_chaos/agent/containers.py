@@ -25,6 +25,7 @@ MAX_CONTAINERS: Final = 1024
 """More than a node runs (kubelet's default is 110 pods); a listing ends there."""
 _IDENTIFIER: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,127}")
 _START_TIME_FIELD: Final = 22
+_NAME_LABELS: Final = ("sandbox-namespace", "sandbox-name", "container-name")
 
 
 class Container(NamedTuple):
@@ -41,6 +42,15 @@ class _State(msgspec.Struct):
     init_process_pid: int
     init_process_start: int = 0
     """0 if unknown (the embedded world's node)."""
+
+
+class _Config(msgspec.Struct):
+    labels: list[str] | None = None
+    """The runtime's annotations, each `KEY=VALUE`."""
+
+
+class _LabelledState(msgspec.Struct):
+    config: _Config = msgspec.field(default_factory=_Config)
 
 
 class ContainerFinder:
@@ -108,6 +118,35 @@ class ContainerFinder:
                     yield container
         others = (each for each in self._by_any_cgroup() if each.container_id not in listed)
         yield from itertools.islice(others, MAX_CONTAINERS - len(listed))
+
+    def listed(self) -> set[str]:
+        """The ids that have a state directory. A runtime makes it before it starts the container."""
+        ids: set[str] = set()
+        for root in self._roots:
+            with suppress(OSError):
+                ids.update(entry.name for entry in os.scandir(root))
+        return ids
+
+    def name_of(self, container_id: str) -> str | None:
+        """`NAMESPACE/POD/CONTAINER`, which a container shares with its successors.
+
+        Empty if its state does not say, as for a sandbox; None if it has no state file.
+        """
+        bare = bare_id(container_id)
+        for root in self._roots if _IDENTIFIER.fullmatch(bare) else ():
+            try:
+                state = msgspec.json.decode((root / bare / "state.json").read_bytes(), type=_LabelledState)
+            except (OSError, msgspec.DecodeError):
+                continue
+            labels = dict(label.partition("=")[::2] for label in state.config.labels or ())
+            parts = [labels.get(f"io.kubernetes.cri.{key}", "") for key in _NAME_LABELS]
+            return "/".join(parts) if all(parts) else ""
+        return None
+
+    def by_id(self, bare: str) -> Container | None:
+        """Like `find` for one of `listed`, without the slow search through cgroups."""
+        container = self._by_state(bare)
+        return container if container and self._unless_protected(container) is container else None
 
     def open(self, container: Container) -> NetworkNamespace:
         """Its network namespace. Raises ContainerNotFound if it ended, NamespaceRefused if forbidden."""

@@ -110,6 +110,9 @@ class ProcessInjection(Injection, frozen=True, tag="process"):
     unseen: bool = False
     """The runtime does not learn that what was killed has ended, so it starts nothing in its place."""
     trigger: Trigger | None = None
+    keeps_down: bool = False
+    """The agent itself pauses what is started in place of `killed`. Older agents ignore this, and not every
+    runtime allows it, so known successors are listed in `held` as well."""
 
 
 class ClockInjection(Injection, frozen=True, tag="clock"):

@@ -32,6 +32,7 @@ MOMENT_MS: Final = 1000
 _numbers: Final = itertools.count(1)
 _workers: Final[dict[Container, "_Worker"]] = {}
 """Shared by all injectors, because a process can have only one tracer."""
+_workers_lock: Final = threading.Lock()
 
 
 class Report(msgspec.Struct):
@@ -91,8 +92,9 @@ class _Worker:
             self._process.wait()
             self._input.close()
             self._output.close()
-            if _workers.get(self._container) is self:
-                del _workers[self._container]
+            with _workers_lock:
+                if _workers.get(self._container) is self:
+                    del _workers[self._container]
 
     def _receive(self, deadline: float) -> dict[str, Any]:
         """Returns the next message, or an empty one if none comes in time."""
@@ -183,6 +185,20 @@ class Holder:
             self.close()
             self._spare = _start()
 
+    def split(self) -> "Holder":
+        """Returns a holder for another thread, which takes over the spare worker."""
+        other = Holder(self._patience_s)
+        other._spare, self._spare = self._spare, None
+        other.warm()
+        return other
+
+    def wait_until_warm(self, deadline: float) -> None:
+        """Blocks until the spare worker has started up, or until that time on the monotonic clock."""
+        if self._spare is not None and self._spare.stdout is not None:
+            ready = select.poll()
+            ready.register(self._spare.stdout, select.POLLIN)
+            ready.poll(max(0.0, deadline - time.monotonic()) * 1000)
+
     def hold(
         self,
         container: Container,
@@ -207,8 +223,11 @@ class Holder:
                     raise
         self.warm()
         assert self._spare is not None
-        worker = _workers[container] = _Worker(self._spare, container)
-        self._spare = None
+        with _workers_lock:
+            worker = _workers.get(container)  # Another thread may have been faster.
+            if worker is None or worker.gone:
+                worker = _workers[container] = _Worker(self._spare, container)
+                self._spare = None
         return self._begin(worker, container, request)
 
     def _begin(self, worker: _Worker, container: Container, request: Mapping[str, object]) -> Hold:

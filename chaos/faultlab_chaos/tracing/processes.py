@@ -4,12 +4,21 @@ import os
 import time
 from contextlib import suppress
 
+_FORKED_WITHOUT_EXEC = 0x40
+"""The kernel's PF_FORKNOEXEC."""
+
 
 def started_ticks(process: int) -> int:
     """Returns the process's start time, which detects PID reuse. Raises OSError."""
     with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stat:
         fields = stat.read().rpartition(")")[2].split()
     return int(fields[19])
+
+
+def awaits_exec(process: int) -> bool:
+    """Whether the process still runs the program that forked it. Raises OSError."""
+    with open(f"/proc/{process}/stat", encoding="utf-8", errors="replace") as stat:
+        return bool(int(stat.read().rpartition(")")[2].split()[6]) & _FORKED_WITHOUT_EXEC)
 
 
 def ancestors() -> set[int]:

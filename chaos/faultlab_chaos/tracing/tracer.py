@@ -189,6 +189,14 @@ class Tracer:
             self._forget(former.value)
             self._entering.pop(thread, None)
             self._executing.pop(thread, None)
+        for effect in self._effects:
+            with suppress(OSError):  # The container has just ended.
+                effect.on_exec()
+        self.configure(self._effects)
+        if self._holding:
+            # `edit` cannot use this stop. An ordinary one also comes before the program's first instruction.
+            ptrace(tracee.INTERRUPT, thread)
+            self._resume(thread, self._stopped.pop(thread))
 
     def _on_hardware_fault(self, thread: int, number: int) -> None:
         """The kernel does not kill a traced PID 1 for one, so it would repeat the instruction for ever."""

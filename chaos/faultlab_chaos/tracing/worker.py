@@ -1,6 +1,7 @@
 """The process that traces one container and runs its effects, each for as long as its lease is renewed.
 
-`holds.py` starts it ahead of time and sends lines of JSON. The first is {"pid": 41, "started": 8123}, then:
+`holds.py` starts it ahead of time; it says {"ready": true} and reads lines of JSON. The first is
+{"pid": 41, "started": 8123}, then:
 
     {"start": ID, "effect": "pause", "settings": {...}, "lease": 3.0, "moment": "", "nth": 1}
     {"renew": ID, "lease": 3.0}
@@ -258,6 +259,7 @@ def _send(**message: object) -> None:
 def main() -> None:
     signal.pthread_sigmask(signal.SIG_BLOCK, _WAKERS)
     requests = _Input()
+    _send(ready=True)
     if target := requests.wait_for_target():
         try:
             Worker(target["pid"], target["started"]).run(requests)

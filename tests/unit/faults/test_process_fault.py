@@ -58,6 +58,21 @@ def test_what_is_started_in_place_of_a_killed_member_is_held_and_not_killed() ->
     assert [pod.container_id for pod in later.held] == ["second"]
 
 
+def test_the_agent_watches_for_a_successor_even_while_the_pod_is_being_created_again() -> None:
+    kill = fault(action="kill")
+    FAULT.choose(kill, scope(), ())
+    assert injection_for(kill, scope()).keeps_down
+    assert FAULT.injections(kill, {}) == {"node-1": injection_for(kill, scope())}
+
+
+@pytest.mark.parametrize("spec", [{"restartAfter": "2s"}, {"every": "2s"}, {"when": "committed"}])
+def test_nobody_watches_for_a_member_that_may_run(spec: dict[str, str]) -> None:
+    kill = fault(action="kill", **spec)
+    FAULT.choose(kill, scope(), ())
+    assert injection_for(kill, scope()).keeps_down == ("when" in spec)
+    assert FAULT.injections(kill, {}) == {}
+
+
 def test_killed_again_and_again_is_what_runs_when_the_time_has_come() -> None:
     kill = fault(action="kill", every="1s")
     FAULT.choose(kill, scope(), ())

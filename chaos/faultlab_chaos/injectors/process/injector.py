@@ -2,12 +2,13 @@
 
 A kill names the container by its id. The one that the kubelet starts in its place has another id, so it is
 never killed by mistake. A restart is delayed by hiding the exit from the runtime.
+For a member that is to stay down, see `successors`.
 """
 
 import logging
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import ClassVar, Final
@@ -18,6 +19,7 @@ from faultlab_chaos.contract.wire import InjectionState, Leftover, PodRef, Proce
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, RequestRefused
 from faultlab_chaos.injectors.contract import Trial
 from faultlab_chaos.injectors.process.capability_checks import checks
+from faultlab_chaos.injectors.process.successors import Successors, Watch
 from faultlab_chaos.injectors.subject import POD as TRIAL_POD
 from faultlab_chaos.injectors.traced import check_trigger, container_only, pending
 from faultlab_chaos.tracing.holds import Hold, Holder, state_of, stray_tracer
@@ -84,6 +86,9 @@ class ProcessInjector:
         self._holder = Holder(patience_s)
         self._gone_s = patience_s or GONE_S
         self._targets: dict[_Key, _Target] = {}
+        self._successors = Successors(finder)
+        self._watches: dict[tuple[str, str, str], Watch] = {}
+        """By owner, injection and pod name, since a pod that is created again has another reference."""
 
     def check(self, wish: ProcessInjection) -> None:
         check_count(f"pods of {wish.id}", len(wish.held) + len(wish.killed), MAX_PODS)
@@ -98,6 +103,7 @@ class ProcessInjector:
         for key, target in list(self._targets.items()):
             if key[0] == owner and (key not in wanted or target.kill != (key[2] in wanted[key].killed)):
                 self._targets.pop(key).release()
+        self._watch_successors(owner, wanted)
         found = self._finder.find({container_only(pod) for _, _, pod in wanted})
         states = []
         for key, injection in wanted.items():
@@ -131,16 +137,46 @@ class ProcessInjector:
     def tidy(self) -> None:
         for key in [key for key, target in self._targets.items() if target.until < time.monotonic()]:
             self._targets.pop(key).release()
+        for member in [member for member, watch in self._watches.items() if watch.until < time.monotonic()]:
+            self._successors.end(self._watches.pop(member))
         self._holder.warm()
 
     def undo(self) -> None:
         while self._targets:
             self._targets.popitem()[1].release()
+        while self._watches:
+            self._successors.end(self._watches.popitem()[1])
 
     def close(self) -> None:
         """Resumes everything, since nobody could renew it."""
         self.undo()
         self._holder.close()
+
+    def _watch_successors(self, owner: str, wanted: Mapping[_Key, ProcessInjection]) -> None:
+        """Comes before the kills, so that a tracer is ready when the runtime learns of an exit."""
+        down = {
+            (owner, injection.id, pod.name): (injection, pod)
+            for (_, _, pod), injection in wanted.items()
+            if injection.keeps_down and pod in injection.killed and not pending(injection.trigger, pod)
+        }
+        for member in [member for member in self._watches if member[0] == owner and member not in down]:
+            self._successors.end(self._watches.pop(member))
+        holders = {}
+        for member, (injection, pod) in down.items():
+            if member not in self._watches:
+                # After a restart of the agent, only a successor is left to tell the name.
+                known = (each for each in (pod, *injection.held) if each.name == pod.name)
+                if name := next(
+                    filter(None, (self._finder.name_of(each.container_id) for each in known)), ""
+                ):
+                    holders[member] = name, self._holder.split()
+        deadline = time.monotonic() + self._gone_s
+        for member, (name, holder) in holders.items():
+            holder.wait_until_warm(deadline)
+            self._watches[member] = self._successors.watch(name, holder, down[member][0].lease_ms)
+        for member, (injection, _) in down.items():
+            if watch := self._watches.get(member):
+                self._successors.renew(watch, injection.lease_ms, exit_hidden=injection.unseen)
 
     def _pause(
         self,

@@ -16,7 +16,7 @@ class Effect:
     problem = ""
     """Why it is not proven to act; empty once a measurement shows that it does."""
     holding = False
-    """Keeps all threads stopped. May change in `begin` and `wake`."""
+    """Keeps all threads stopped. May change in `begin`, `wake` and `on_exec`."""
     awaits_stop = False
     """The agent's request is answered only when every thread has stopped."""
     hides_exit = False
@@ -52,6 +52,9 @@ class Effect:
 
     def after_call(self, call: Call, result: int, /) -> None:
         """The kernel returns `result` for a selected call; an errno is negative."""
+
+    def on_exec(self) -> None:
+        """One of the container's processes is about to run another program. Raises OSError."""
 
     def on_exit(self, exit_code: int) -> None:
         """The container has ended, and the runtime does not know yet. A signal's code is negative."""

@@ -2,17 +2,40 @@
 
 import math
 import os
+import signal
 import time
+from contextlib import suppress
 from typing import ClassVar
 
 from faultlab_chaos.tracing.effects.base import Effect
-from faultlab_chaos.tracing.processes import CpuMeter, status_of
+from faultlab_chaos.tracing.processes import CpuMeter, awaits_exec, status_of
 
 PERIOD_S = 0.2
+_STOP_SIGNALS = sum(1 << (number - 1) for number in (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT))
 
 
 class Pause(Effect):
     holding = awaits_stop = True
+
+
+class PauseAtStart(Effect):
+    """Pauses a new container before the first instruction of its program, or at once if that has begun.
+
+    The runtime's own setup runs on: a start that hangs would keep the kubelet from deleting the pod.
+    """
+
+    def begin(self) -> None:
+        self.on_exec()
+
+    def on_exec(self) -> None:
+        self.holding = not awaits_exec(self.process)
+
+    def end(self) -> None:
+        """A PID 1 that has no handler yet would lose the request to stop that came during the pause."""
+        status = status_of(self.process)
+        if status and int(status["ShdPnd"], 16) & ~int(status["SigCgt"], 16) & _STOP_SIGNALS:
+            with suppress(ProcessLookupError):
+                os.kill(self.process, signal.SIGKILL)
 
 
 class Kill(Effect):

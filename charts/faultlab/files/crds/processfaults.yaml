@@ -661,6 +661,10 @@ spec:
                     container:
                       maxLength: 253
                       type: string
+                    node:
+                      maxLength: 253
+                      type: string
+                      description: Where the container ran.
                   required:
                   - name
                   - container

@@ -37,8 +37,8 @@ def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) 
             )
     now = datetime.now(UTC)
     if spec.action == "kill" and _is_time(fault, now):
-        found = [(name, scope.pods[name].ref.container_id) for name in status.targets if name in scope.pods]
-        chosen = [Victim(name=name, container=container) for name, container in found]
+        found = [(name, scope.pods[name]) for name in status.targets if name in scope.pods]
+        chosen = [Victim(name=name, container=at.ref.container_id, node=at.node) for name, at in found]
         if chosen and chosen != status.killed:
             status.killed, status.killed_at = chosen, rfc3339(now)
 
@@ -63,7 +63,20 @@ def targets_of(fault: ProcessFault) -> frozenset[str]:
 
 def injections(fault: ProcessFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjection]:
     build = _kill if fault.spec.action == "kill" else _pause
-    return {node: build(fault, refs) for node, refs in by_node(fault.status, pods).items()}
+    placed = by_node(fault.status, {**_last_places(fault), **pods})
+    return {node: build(fault, refs) for node, refs in placed.items()}
+
+
+def _last_places(fault: ProcessFault) -> dict[str, PodAt]:
+    """Where the members were that are kept down. While such a pod is being created again, it has no place of
+    its own, and its agent must go on watching for it."""
+    status, namespace = fault.status, fault.metadata.namespace
+    began = {onset.name for onset in status.onsets}
+    return {
+        victim.name: PodAt(PodRef(namespace, victim.name, victim.container), victim.node, (), runs=False)
+        for victim in status.killed
+        if fault.spec.keeps_down and victim.node and (victim.name in began or not fault.spec.triggered)
+    }
 
 
 def _pause(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
@@ -93,6 +106,7 @@ def _kill(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
         # No successor may start before the operator has learned of a kill at a moment.
         unseen=bool(waiting) or _delays_restart(fault, datetime.now(UTC)),
         trigger=spec.trigger(fault.status),
+        keeps_down=spec.keeps_down,
     )
 
 

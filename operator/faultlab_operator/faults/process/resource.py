@@ -93,6 +93,7 @@ class Victim(Model):
 
     name: ShownName
     container: str = Field(max_length=253)
+    node: str | None = Field(default=None, max_length=253, description="Where the container ran.")
 
 
 class ProcessFaultStatus(TargetedStatus):

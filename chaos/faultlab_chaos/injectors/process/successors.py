@@ -1,0 +1,140 @@
+"""Pauses what a runtime starts in place of a killed container, before it can serve.
+
+The operator learns of a successor from the pod's status, long after its start. A runtime writes the state
+file between creating a container's process and running its program, so a thread here watches for those files.
+"""
+
+import logging
+import math
+import threading
+import time
+from dataclasses import dataclass
+from typing import Final
+
+from faultlab_chaos.agent.containers import Container, ContainerFinder
+from faultlab_chaos.errors import ChaosError
+from faultlab_chaos.tracing.holds import Hold, Holder
+
+IDLE_S: Final = 0.05
+"""The polling interval while every successor is held."""
+EXPECTING_S: Final = 0.01
+"""While one is missing. Runtimes take longer than this from the state directory to the state file."""
+STARTING_S: Final = 0.001
+"""While one is missing and some container is being created."""
+CREATION_S: Final = 2.0
+"""How long a directory without a running container counts as one that is being created."""
+
+_log = logging.getLogger(__name__)
+
+
+@dataclass(eq=False)
+class Watch:
+    """The successors of one killed container."""
+
+    name: str
+    """See `ContainerFinder.name_of`."""
+    holder: Holder
+    until: float
+    """The lease's expiry on the monotonic clock."""
+    exit_hidden: bool = False
+    hold: Hold | None = None
+
+    @property
+    def vacant(self) -> bool:
+        return self.hold is None or self.hold.ended
+
+
+class Successors:
+    """Its thread runs only while there is a watch. The methods are for one other thread."""
+
+    def __init__(self, finder: ContainerFinder) -> None:
+        self._finder = finder
+        self._lock = threading.Lock()
+        self._wake = threading.Event()
+        self._watches: list[Watch] = []
+        self._running = False
+        self._first_seen: dict[str, float] = {}
+        self._settled: set[str] = set()
+        """Containers that need no further look: they were there before, are held, or are somebody else's."""
+
+    def watch(self, name: str, holder: Holder, lease_ms: int) -> Watch:
+        """Pauses every container of this name that is created from now on. Takes over the holder."""
+        watch = Watch(name, holder, time.monotonic() + lease_ms / 1000)
+        with self._lock:
+            if self._running:
+                self._look()  # Or a container that has just started would pass for its own successor.
+            else:
+                self._settled = self._finder.listed()
+                threading.Thread(target=self._run, name="successors", daemon=True).start()
+                self._running = True
+            self._watches.append(watch)
+        return watch
+
+    def renew(self, watch: Watch, lease_ms: int, *, exit_hidden: bool) -> None:
+        with self._lock:
+            watch.until, watch.exit_hidden = time.monotonic() + lease_ms / 1000, exit_hidden
+            if watch.hold is not None:
+                watch.hold.renew(lease_ms)
+            if watch.vacant:
+                self._wake.set()
+
+    def end(self, watch: Watch) -> None:
+        """Its successor runs when this returns, and no other will be paused."""
+        with self._lock:
+            self._watches.remove(watch)
+        if watch.hold is not None:
+            watch.hold.end()
+        watch.holder.close()
+
+    def _run(self) -> None:
+        while True:
+            with self._lock:
+                if not self._watches:
+                    self._running = False
+                    return
+                self._wake.clear()
+                try:
+                    interval_s = self._look()
+                except Exception:
+                    _log.exception("the search for successors of killed containers failed")
+                    interval_s = CREATION_S
+            self._wake.wait(interval_s)
+
+    def _look(self) -> float:
+        """Returns the time until the next look."""
+        now, listed = time.monotonic(), self._finder.listed()
+        watches = [watch for watch in self._watches if watch.until > now]
+        self._settled &= listed
+        for container_id in listed - self._settled:
+            name = self._finder.name_of(container_id)
+            if name is None:
+                continue
+            matching = [watch for watch in watches if watch.name == name]
+            container = self._finder.by_id(container_id) if matching else None
+            if container is not None:
+                for watch in matching:
+                    _pause(watch, container)
+            if container is not None or not matching:
+                self._settled.add(container_id)
+        self._first_seen = {each: self._first_seen.get(each, now) for each in listed - self._settled}
+        expecting = [watch for watch in watches if not watch.exit_hidden and watch.vacant]
+        for watch in expecting:
+            watch.holder.warm()
+        if not expecting:
+            return IDLE_S
+        newest = max(self._first_seen.values(), default=-math.inf)
+        return STARTING_S if now - newest < CREATION_S else EXPECTING_S
+
+
+def _pause(watch: Watch, container: Container) -> None:
+    """A refusal is not retried: the operator's own request for that container will report it."""
+    lease_ms = int((watch.until - time.monotonic()) * 1000)
+    earlier = watch.hold
+    try:
+        watch.hold = watch.holder.hold(container, lease_ms, "pauseAtStart")
+    except ChaosError as error:
+        _log.warning("cannot pause the new container of %s: %s", watch.name, error)
+        return
+    _log.info("pausing process %d, the new container of %s", container.pid, watch.name)
+    if earlier is not None:
+        earlier.end()
