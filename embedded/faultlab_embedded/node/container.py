@@ -224,18 +224,21 @@ class ContainerRunner:
 
     async def _run_once(self, launch: Launch) -> int:
         """One start and its end: the exit code."""
-        self.state.container_id = secrets.token_hex(32)
+        container_id = secrets.token_hex(32)
         self.log = self._open_log()
         self._audience = Audience(self.log)
         self._event("Created", f"Created container: {self.state.name}")
-        directory = state_file.prepare(self._context.run, self.state.container_id)
+        directory = state_file.prepare(self._context.run, container_id)
         created = partial(state_file.write, directory, self._around.pod["metadata"], self.state.name)
         try:
             process = self._process = await self._context.launcher.run(launch, self._audience.feed, created)
         except StartFailed as error:
-            state_file.remove(self._context.run, self.state.container_id)
+            self.state.container_id = container_id
+            state_file.remove(self._context.run, container_id)
             self.log.close()
             return self._start_failed(str(error))
+        # Not earlier: a fault that found the id in the pod's status would hit the shim, not the program.
+        self.state.container_id = container_id
         self._event("Started", f"Started container {self.state.name}")
         started_at = now()
         self.state.state = {"running": {"startedAt": started_at}}
