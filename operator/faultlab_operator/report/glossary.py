@@ -1,7 +1,7 @@
 """Explains the technical terms that occur in a report."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from html import escape
 from typing import Final, NamedTuple
 
@@ -84,8 +84,9 @@ WORDS: Final = (
     Word("concurrent", r"events are concurrent", "neither of two events happened before the other"),
 )
 
+_OF_FAULTS: Final = tuple(word for word in WORDS if word.name in ("heal", "fault", "paused", "killed"))
 SERVICE_WORDS: Final = (
-    *(word for word in WORDS if word.name in ("heal", "fault", "paused", "killed")),
+    *_OF_FAULTS,
     Word("p99", r"p99", "the time within which 99 of 100 requests were answered"),
     Word(
         "availability",
@@ -97,12 +98,18 @@ SERVICE_WORDS: Final = (
 """The other words mean something else in a service, or nothing."""
 
 
-def explained(texts: Iterable[str], *, of_requests: bool = False) -> str:
-    """A list of those words that the texts have, in the order in which a reader meets them."""
+def explained(
+    texts: Iterable[str], *, of_requests: bool = False, own: Sequence[tuple[str, str, str]] = ()
+) -> str:
+    """A list of those words that the texts have, in the order in which a reader meets them.
+
+    `own`: see `System.glossary`.
+    """
+    words = (*_OF_FAULTS, *(Word(*each) for each in own)) if own else WORDS
     # Names as demo-leader-0 are no words.
     text = " ".join(texts)
     met, liars = [], re.search(r"\bhonest members?\b", text, re.IGNORECASE) is not None
-    for word in SERVICE_WORDS if of_requests else WORDS:
+    for word in SERVICE_WORDS if of_requests else words:
         found = re.search(rf"(?<![\w-])(?:{word.pattern})(?![\w-])", text, re.IGNORECASE)
         if found and word.among_liars in (None, liars):
             met.append((found.start(), word))

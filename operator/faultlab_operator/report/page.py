@@ -81,6 +81,7 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
                 *cells,
             ],
             of_requests=service is not None,
+            own=run.record.glossary,
         ),
         "tiles": numbers,
         "compared": side_by_side(verdict.parts),

@@ -4,7 +4,7 @@ The judge reads nothing else. So a verdict can be given again, later and elsewhe
 directory alone: `python -m faultlab_operator.judge_run DIR`.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -135,6 +135,12 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel"):
         """The load profile of the system under load."""
         system = SYSTEMS.get(self.kinds_of_systems.get(self.under_load, ""))
         return DEFAULT_PROFILE if system is None else system.load_profile(self.settings_of(self.under_load))
+
+    @property
+    def glossary(self) -> Sequence[tuple[str, str, str]]:
+        """The own terms of the system under load."""
+        system = SYSTEMS.get(self.kinds_of_systems.get(self.under_load, ""))
+        return () if system is None else system.glossary
 
     def _specs_under_load(self) -> Iterator[dict[str, Any]]:
         """Yields the spec of the system under load, initially and after each change."""

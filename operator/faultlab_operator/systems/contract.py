@@ -256,3 +256,5 @@ class System(NamedTuple, Generic[ResourceT]):
     """The lies that a fault can make its members tell, each with its proof."""
     serves_clients: Callable[[str], bool] = lambda _: True
     """Whether a member, by name, is among a load's endpoints. A side of a cut without one needs no load."""
+    glossary: Sequence[tuple[str, str, str]] = ()
+    """Terms that reports explain instead of those of replicated stores: name, regular expression, meaning."""

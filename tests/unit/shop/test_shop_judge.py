@@ -8,9 +8,11 @@ import pytest
 from faultlab.contract.run import RunEvent
 from faultlab.contract.shop import Books, Entry, OrderRow
 from faultlab.history.operations import Operation
+from faultlab_operator.report.glossary import explained
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.orders.account import account
 from faultlab_operator.systems.orders.checks import JUDGES
+from faultlab_operator.systems.orders.glossary import GLOSSARY
 
 S = 1_000_000_000
 WHOLE = ("reserved", "charged", "shipped")
@@ -152,3 +154,10 @@ def test_the_damage_is_counted_in_money():
         "charged",
         "pending",
     ]
+
+
+def test_a_report_explains_a_lock_as_a_database_has_it():
+    words = explained(["The member was killed and kept its locks."], own=GLOSSARY)
+    assert "changing a row" in words
+    assert "<dt>killed" in words
+    assert "<dt>member" not in words

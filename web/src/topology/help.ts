@@ -5,6 +5,7 @@ import { isByzantine } from "../model/decisions.ts";
 import { el, show } from "../ui/dom.ts";
 import { isLeader } from "../model/history.ts";
 import { hasReplicas } from "../model/lag.ts";
+import { isShop } from "../model/shop.ts";
 import { hasTerms, isSharded } from "../model/state.ts";
 import type { State } from "../model/state.ts";
 
@@ -42,6 +43,11 @@ const TOPICS = {
     "A member decides when a quorum has voted for the same value. In a group of four that is three, so any two quorums share two members: with one liar, at least one is honest and never votes for two values.",
     "If a decision takes too long, the members move to the next view, which has another primary. With too many liars, or too small a quorum, honest members can decide different values: a fork.",
   ],
+  shop: [
+    "The middle row is a shop's four services. An order needs all of them: it is created, its stock is reserved, it is charged and shipped. Below each service is its own PostgreSQL, so no database transaction covers a whole order.",
+    "The top row keeps the steps together. A coordinator decides what happens next, the broker (RabbitMQ) carries the messages of sagas, and a projector answers customers' reads from the orders' events.",
+    "Nothing gets through where a line is red. At the end of a run the four databases are compared: was everything shipped that was paid, and nothing else?",
+  ],
   group: ["Each circle is a member: one of the servers that do this together. Nothing gets through where a line is red."],
 };
 
@@ -49,6 +55,7 @@ function topic(state: State, system: System): keyof typeof TOPICS {
   if (isSharded(system)) return "shards";
   if (state.holds.has(system.id) || system.members?.some((member) => member.part)) return "locks";
   if (system.kind === "ReplicatedStore") return "standbys";
+  if (isShop(system)) return "shop";
   if (isByzantine(system)) return "liars";
   if (hasTerms(system)) return "leader";
   if (hasReplicas(state, system)) return "replicas";

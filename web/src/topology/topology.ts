@@ -10,6 +10,7 @@ import { backlog, end, Lag } from "../model/lag.ts";
 import { namespaceOf } from "../model/namespaces.ts";
 import { plan, rows, towards, troubled, way } from "../model/ring.ts";
 import type { Plan, Point } from "../model/ring.ts";
+import { isShop, linked, tiers } from "../model/shop.ts";
 import { clashes, isSharded, standing } from "../model/state.ts";
 import type { State } from "../model/state.ts";
 import { count, plain } from "../model/words.ts";
@@ -119,7 +120,7 @@ export class Topology {
         if (slice?.ok) this.#send(load.id, this.#shared ? this.#next() : leader ?? "", "request");
         if ((slice?.fail ?? 0) + (slice?.info ?? 0) > (slice?.ok ?? 0) / 20) {
           const unlucky = this.#system?.members?.find((one) => one.name !== leader && !one.ready);
-          this.#send(load.id, unlucky?.name ?? leader ?? "", "refused");
+          this.#send(load.id, isShop(this.#system) ? this.#next() : unlucky?.name ?? leader ?? "", "refused");
         }
       }
     } else if (change.type === "mark" && change.of === this.id && change.member) {
@@ -138,7 +139,7 @@ export class Topology {
 
   /** Where all answer, each in turn. */
   #next(): string {
-    const there = (this.#system?.members ?? []).filter((one) => one.reachable);
+    const there = (this.#system?.members ?? []).filter((one) => one.reachable && (!isShop(this.#system) || one.place === "orders"));
     this.#turn += 1;
     return there[this.#turn % there.length]?.name ?? "";
   }
@@ -160,7 +161,9 @@ export class Topology {
     this.#parted = members.some((one) => one.part);
     const parted = this.#parted && rows(members.map((one) => one.part), this.#width);
     const margin = isByzantine(this.#system) ? 84 : Math.min(84, Math.max(56, ...members.map((one) => one.name.length * 4.6)));
-    this.#plan = parted || plan(members.length, this.#loads.length, this.#width, margin);
+    this.#plan = isShop(this.#system)
+      ? tiers(members, this.#loads.length, this.#width)
+      : parted || plan(members.length, this.#loads.length, this.#width, margin);
     const { height, radius } = this.#plan;
     set(this.root, "class", `topology${parted ? " parted" : ""}`);
     set(this.root, "viewBox", `0 0 ${this.#width} ${height}`);
@@ -180,6 +183,7 @@ export class Topology {
     const lines: SVGElement[] = [];
     members.forEach((one, index) => {
       for (const other of members.slice(index + 1)) {
+        if (isShop(this.#system) && !linked(members, one, other)) continue;
         const ends = this.#ends(one.name, other.name);
         const pick = (): void => this.choose({ system: this.id, source: one.name, target: other.name });
         lines.push(
@@ -202,7 +206,7 @@ export class Topology {
 
   #drawMember({ name, part }: Member, radius: number): Drawn {
     // Where the row says the rest.
-    const prefix = this.#parted ? `${this.#system?.name}-${part ? `${part}-` : ""}` : "";
+    const prefix = this.#parted || isShop(this.#system) ? `${this.#system?.name}-${part ? `${part}-` : ""}` : "";
     const rest = prefix && name.startsWith(prefix) ? name.slice(prefix.length) : name;
     const short = /^\d+$/.test(rest) && this.#width > ROOMY ? `server ${rest}` : rest;
     const at = this.#places.get(name) as Point;
@@ -259,7 +263,7 @@ export class Topology {
     set(drawn.group, "class", `member ${kind}${ends?.behind ? " behind" : ""}${made ? " struck" : ""}`);
     const keys = ends?.keys === undefined ? "" : COMPACT.format(ends.keys);
     say(drawn.term, held ? String(held.token ?? "✓") : term === undefined ? keys : String(term));
-    const what = held ? `holds ${held.lock}` : this.#parted && reachable ? "" : !reachable ? "no answer" : stale ? "believes it leads" : does || (member.ready ? "ready" : "");
+    const what = held ? `holds ${held.lock}` : (this.#parted || isShop(this.#system)) && reachable ? "" : !reachable ? "no answer" : stale ? "believes it leads" : does || (member.ready ? "ready" : "");
     const far = behind ? `${count(behind)} behind` : entries === undefined ? "" : `#${entries}`;
     const pending = reachable && !made ? backlog(ends) : "";
     const value = decided && decided.length > LONGEST_VALUE ? `${decided.slice(0, LONGEST_VALUE - 1)}…` : decided;

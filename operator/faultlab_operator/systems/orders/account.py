@@ -29,7 +29,7 @@ def account(run: SystemRun) -> Account:
     damaged = tables.damaged_orders(shop)
     result = _result(shop, damaged)
     shown = [tables.books(shop), tables.damage(shop), tables.speed(shop)]
-    if example := _example(shop, damaged):
+    if example := _example(shop):
         shown.insert(2, tables.way(shop, example))
     # A doubt is the cause that matters, even if another fault came after the coordinator's.
     cause = (
@@ -60,12 +60,13 @@ def _result(shop: ShopRun, damaged: dict[str, int]) -> str:
     )
 
 
-def _example(shop: ShopRun, damaged: dict[str, int]) -> str | None:
+def _example(shop: ShopRun) -> str | None:
     """The order that shows most: a damaged one, one that a member reported, or one that was compensated."""
     kinds = ("LateStepIgnored", "DoubtResolved", "DuplicateIgnored")
     reported = (report.facts["order"] for kind in kinds for report in reversed(shop.reports(kind)))
     rejected = (order for order in shop.ledger if shop.state_of(order) == "rejected")
-    worst = sorted(damaged, key=lambda order: -len(shop.ledger.get(order, ())))
+    by_rule = (problem for rule in BOOKS.values() for audit in shop.audits for problem in rule(audit))
+    worst = (problem.order for problem in by_rule if problem.order)
     known = shop.orders.keys() | shop.ledger.keys()
     return next((order for order in (*worst, *reported, *rejected) if order in known), None)
 

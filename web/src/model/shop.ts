@@ -1,0 +1,42 @@
+/** The picture of an OrderProcessing: what is between the services, the services, and their databases. Pure. */
+
+import type { Member, System } from "./contract.ts";
+import type { Plan, Point } from "./ring.ts";
+
+const SERVICES = ["orders", "inventory", "payments", "shipping"];
+const ROW = 125;
+const WIDE = 640;
+
+export const isShop = (system?: System): boolean => system?.kind === "OrderProcessing";
+
+const tier = (role = ""): number => (role.endsWith("-db") ? 2 : SERVICES.includes(role) ? 1 : 0);
+
+/** Three rows; each database is below the workers of its service. */
+export function tiers(members: readonly Member[], clients: number, width: number): Plan {
+  const wide = width >= WIDE;
+  const [left, top] = [clients && wide ? 130 : 0, clients && !wide ? 84 : 0];
+  const spread = (member: Member): Point => {
+    const row = members.filter((one) => tier(one.place) === tier(member.place));
+    return { x: left + ((width - left) * (row.indexOf(member) + 0.5)) / row.length, y: top + 34 + ROW * tier(member.place) };
+  };
+  const below = (database: Member): Point => {
+    const workers = members.filter((one) => `${one.place}-db` === database.place).map((one) => spread(one).x);
+    return workers.length ? { ...spread(database), x: workers.reduce((a, b) => a + b) / workers.length } : spread(database);
+  };
+  return {
+    members: members.map((one) => (tier(one.place) === 2 ? below(one) : spread(one))),
+    clients: Array.from({ length: clients }, (_, index) =>
+      wide ? { x: 64, y: 34 + ROW + 64 * index } : { x: (width * (index + 0.5)) / clients, y: 32 }),
+    radius: wide ? 22 : 16,
+    height: top + 2 * ROW + 104,
+  };
+}
+
+/** Whether two members exchange orders. With a broker, all messages pass through it. */
+export function linked(members: readonly Member[], a: Member, b: Member): boolean {
+  const [upper = "", lower = ""] = [a.place, b.place].sort((one, other) => tier(one) - tier(other));
+  if (tier(lower) === 2) return lower === `${upper}-db`;
+  if (upper === "projector" && lower === "orders") return true;
+  const hub = members.some((one) => one.place === "broker") ? "broker" : "coordinator";
+  return (upper === hub) !== (lower === hub);
+}

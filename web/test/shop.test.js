@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { linked, tiers } from "../node_modules/.tried/model/shop.js";
+
+const shop = (...places) => places.map((place, index) => ({ name: `${place}-${index}`, place }));
+const links = (members) =>
+  members.flatMap((a, index) => members.slice(index + 1).filter((b) => linked(members, a, b)).map((b) => `${a.place} ${b.place}`));
+
+test("services reach their own database, and each other only through broker or coordinator", () => {
+  assert.deepEqual(links(shop("orders", "payments", "coordinator", "orders-db")),
+    ["orders coordinator", "orders orders-db", "payments coordinator"]);
+  assert.deepEqual(links(shop("orders", "coordinator", "projector", "broker")),
+    ["orders projector", "orders broker", "coordinator broker", "projector broker"]);
+});
+
+test("a database is centred below its workers", () => {
+  const [first, second, , database] = tiers(shop("orders", "orders", "payments", "orders-db"), 1, 800).members;
+  assert.equal(database.x, (first.x + second.x) / 2);
+  assert.ok(database.y > first.y);
+});
