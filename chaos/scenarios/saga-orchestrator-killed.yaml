@@ -32,11 +32,12 @@ spec:
     - at: 0s
       fault:
         kind: ProcessFault
-        spec: {target: {role: coordinator}, action: kill, when: stepSent, nth: 20, restartAfter: 5s, duration: 5s}
-    - at: 8s
+        spec: {target: {role: coordinator}, action: kill, when: stepSent, nth: 20, duration: 5s}
+    - at: 10s
       fault:
         kind: ProcessFault
-        spec: {target: {role: coordinator}, action: kill, when: refundSent, restartAfter: 12s, duration: 12s}
-  settle: 4s
+        # A kubelet waits 10 s before a container's second restart.
+        spec: {target: {role: coordinator}, action: kill, when: refundSent, duration: 12s}
+  settle: 8s
   expect:
     - {check: booksBalance}
