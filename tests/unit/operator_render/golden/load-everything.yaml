@@ -63,7 +63,9 @@ data:
         "propose": 0,
         "delete": 0,
         "update": 0,
-        "txn": 0
+        "txn": 0,
+        "order": 0,
+        "cancel": 0
       },
       "keys": {
         "count": 20,
