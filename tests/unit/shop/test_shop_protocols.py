@@ -5,6 +5,8 @@ import json
 import pytest
 from shop_bench import Shop
 
+from faultlab.shop.transactions.two_phase_commit import Decision
+
 KINDS = [
     {"transactions": "none"},
     {"transactions": "twoPhaseCommit", "orders": "rows"},
@@ -107,6 +109,20 @@ def test_a_transaction_in_doubt_blocks_only_its_own_rows_and_the_audit():
     assert shop.ask("ORDER ann o3 mug 1").startswith("-LOCKED")
     assert shop.ask("ORDER bob o4 mug 1") == b"confirmed"
     assert shop.ask("AUDIT ann", 3500) == "-TRYAGAIN orders-0 is still at work"
+
+
+def test_a_late_copy_of_an_orders_commit_does_not_answer_its_cancellation():
+    shop = Shop(transactions="twoPhaseCommit")
+    shop.kill_at = ("coordinator-0", "decided")
+    shop.ask("ORDER ann o1 lamp 1")
+    (name,) = shop.stored["coordinator-0"][1]
+    shop.start("coordinator-0")
+    shop.run(200)
+    del shop.members["coordinator-0"]
+    assert shop.ask("CANCEL ann o1") is None
+    shop.members["orders-0"].step(Decision("coordinator-0", "orders-0", name, None))
+    shop.run(1000)
+    assert list(shop.answers.values())[-1] == "-UNKNOWN the coordinator has not announced a decision"
 
 
 def test_without_a_coordinator_an_order_is_refused_for_certain():

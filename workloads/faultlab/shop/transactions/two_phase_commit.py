@@ -30,13 +30,15 @@ _IN_DOUBT_POLLS: Final = 3
 
 
 class Begin(Message):
+    request: str
+    """Identifies one request of a customer; an order may have several."""
     kind: str
     order: Order
 
 
 class Prepare(Message):
     name: str
-    """The transaction's name: `COORDINATOR NUMBER ORDER`."""
+    """The transaction's name: `COORDINATOR NUMBER REQUEST ORDER`."""
     kind: str
     order: Order
 
@@ -79,7 +81,7 @@ class Coordinator:
 
     async def _begin(self, begin: Begin) -> None:
         member = self._member
-        name = f"{member.name} {member.rng.getrandbits(48):x} {begin.order.id}"
+        name = f"{member.name} {member.rng.getrandbits(48):x} {begin.request} {begin.order.id}"
         participants = [member.group[service][0] for service in SERVICES]
         self._votes[name] = {}
         member.send(participants, Prepare, name, begin.kind, begin.order)
@@ -207,7 +209,7 @@ class CommittingOrders(Participant):
         super().__init__(member, database)
         self._coordinators = Coordinators(member)
         self._requests: dict[str, str | None] = {}
-        """For each order that a customer waits for, the one transaction that may commit it."""
+        """For each request that a customer waits for, the one transaction that may commit it."""
 
     async def place(self, order: Order) -> str:
         return await self._transact("place", order) or "confirmed"
@@ -217,12 +219,11 @@ class CommittingOrders(Participant):
 
     async def _transact(self, kind: str, order: Order) -> str | None:
         member = self._member
-        if order.id in self._requests:
-            return _ABORTED
-        member.send(self._coordinators.choose(), Begin, kind, order)
-        self._requests[order.id] = None
-        decision = await member.tasks.wait(("decision", order.id), member.settings.step_timeout_ms * 5 // 4)
-        del self._requests[order.id]
+        request = f"{member.rng.getrandbits(48):x}"
+        member.send(self._coordinators.choose(), Begin, request, kind, order)
+        self._requests[request] = None
+        decision = await member.tasks.wait(("decision", request), member.settings.step_timeout_ms * 5 // 4)
+        del self._requests[request]
         if decision is None:
             raise Unavailable("the coordinator has not announced a decision")
         refusal: str | None = decision.refusal
@@ -230,10 +231,10 @@ class CommittingOrders(Participant):
 
     def _is_awaited(self, name: str) -> bool:
         """A duplicated Begin makes two transactions. Only the first that this service hears of counts."""
-        order = _order_of(name)
-        if order in self._requests and self._requests[order] is None:
-            self._requests[order] = name
-        return self._requests.get(order) == name
+        request = _request_of(name)
+        if request in self._requests and self._requests[request] is None:
+            self._requests[request] = name
+        return self._requests.get(request) == name
 
     async def _prepare(self, prepare: Prepare) -> None:
         if self._is_awaited(prepare.name):
@@ -245,7 +246,11 @@ class CommittingOrders(Participant):
         awaited = self._is_awaited(decision.name)
         await super()._finish(decision)
         if awaited:
-            self._member.tasks.wake(("decision", _order_of(decision.name)), decision)
+            self._member.tasks.wake(("decision", _request_of(decision.name)), decision)
+
+
+def _request_of(name: str) -> str:
+    return name.split(" ")[2]
 
 
 def _order_of(name: str) -> str:
