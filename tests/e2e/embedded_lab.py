@@ -220,3 +220,19 @@ def network_namespaces(pids: list[int] | None = None) -> set[str]:
         except OSError:
             continue
     return found - {os.readlink("/proc/self/ns/net")}
+
+
+def hold_network_namespaces(pids: list[int]) -> dict[str, int]:
+    """An open descriptor of each network namespace that these processes are in, but our own, by its name."""
+    held: dict[str, int] = {}
+    for pid in pids:
+        try:
+            descriptor = os.open(f"/proc/{pid}/ns/net", os.O_RDONLY)
+        except OSError:
+            continue
+        name = os.readlink(f"/proc/self/fd/{descriptor}")
+        if name in held or name == os.readlink("/proc/self/ns/net"):
+            os.close(descriptor)
+        else:
+            held[name] = descriptor
+    return held

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 import pytest
-from embedded_lab import EmbeddedLab, alive, network_namespaces
+from embedded_lab import EmbeddedLab, alive, hold_network_namespaces, network_namespaces
 from lab import ROOT, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded]
@@ -30,12 +30,17 @@ class Leftovers:
     def __init__(self, lab: EmbeddedLab, *but: int) -> None:
         self._lab = lab
         self.processes = [pid for pid in lab.descendants() if pid not in but]
-        self.namespaces = network_namespaces(self.processes)
-        assert len(self.namespaces) >= 3, "the world has namespaces of its own"
+        # Held open, or the kernel would reuse their numbers for the pods of a test that runs beside this one.
+        self._held = hold_network_namespaces(self.processes)
+        assert len(self._held) >= 3, "the world has namespaces of its own"
 
     def assert_gone(self, within_s: float) -> None:
-        eventually("every process of the world has gone", lambda: not alive(self.processes), within_s)
-        eventually("its namespaces have gone", lambda: not self.namespaces & network_namespaces(), 2)
+        try:
+            eventually("every process of the world has gone", lambda: not alive(self.processes), within_s)
+            eventually("its namespaces are empty", lambda: not self._held.keys() & network_namespaces(), 2)
+        finally:
+            for descriptor in self._held.values():
+                os.close(descriptor)
         eventually("nothing with its home is left", lambda: not self._lab.processes(), within_s)
 
 
