@@ -190,21 +190,18 @@ def test_scenarios_are_run_and_faults_healed_from_the_page(operator: tuple[Clust
         except urllib.error.HTTPError as error:
             return error.code
 
+    def run_again() -> bool:
+        """Ends the run at each attempt, since a pass of the operator that is under way overwrites that."""
+        if get(cluster, paths[0]):
+            done = ("--subresource=status", "--type=merge", '-p={"status": {"phase": "Done"}}')
+            cluster.kubectl("-n", "faultlab", "patch", "scenario", name, *done)
+        return do(wanted) == 201
+
     try:
         assert cluster.api.request("POST", f"{OURS}/networkpartitions", PARTITION)[0] == 201
         running.until(lambda: do(wanted) == 201, "the scenario is made")
         first = get(cluster, paths[0])["metadata"]["uid"]
-        cluster.kubectl(
-            "-n",
-            "faultlab",
-            "patch",
-            "scenario",
-            name,
-            "--subresource=status",
-            "--type=merge",
-            '-p={"status": {"phase": "Done"}}',
-        )
-        running.until(lambda: do(wanted) == 201, "it makes room for the next")
+        running.until(run_again, "it makes room for the next")
         assert get(cluster, paths[0])["metadata"]["uid"] != first
         assert do({"deed": "heal"}) == 201
         assert "faultlab.dev/heal" in get(cluster, paths[1])["metadata"]["annotations"]
