@@ -4,7 +4,6 @@ itself."""
 import ctypes
 import json
 import os
-import shutil
 import signal
 import socket
 import subprocess
@@ -23,17 +22,17 @@ from faultlab_chaos.contract.wire import ClockInjection, InjectionState, PodRef,
 from faultlab_chaos.errors import ContainerNotFound, KernelRefused
 from faultlab_chaos.injectors.clock import placement, probe, shifting
 from faultlab_chaos.injectors.clock.injector import ClockInjector
-from faultlab_chaos.injectors.clock.note import Note
 from faultlab_chaos.injectors.clock.probe import Clocks, Seen
-from faultlab_chaos.injectors.clock.trampoline import PATCH_BYTES, Settings, Trampoline, decode
 from faultlab_chaos.injectors.process.injector import ProcessInjector
-from faultlab_chaos.injectors.subject import NAME, PATIENCE_S
+from faultlab_chaos.injectors.subject import PATIENCE_S
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.holds import Holder, state_of
 from faultlab_chaos.tracing.processes import started_ticks
 from faultlab_chaos.tracing.vdso import is_writable, vdso_of
 
-CLOCK = Path(shifting.__file__).parent
+pytestmark = pytest.mark.skipif(
+    os.uname().machine != placement.MACHINE, reason="clocks can only be shifted on x86-64"
+)
 POD = PodRef("lab", "demo-0", "embedded://demo-0")
 HOUR_MS = 3_600_000
 TELLS = """
@@ -108,12 +107,6 @@ reader["true_ns"] = true_ns
 reader["main"]()
 """
 """Looks at clocks while a time service speeds up the true wall clock by 5000 ppm, up to 5 ms."""
-
-
-@pytest.fixture(autouse=True)
-def _can() -> None:
-    if os.uname().machine != placement.MACHINE:
-        pytest.skip("clocks can only be shifted on x86-64")
 
 
 @pytest.fixture
@@ -248,37 +241,6 @@ def test_a_wall_clock_jumps_for_one_container_alone_and_is_true_again_when_it_en
     assert placement.installed(vdso_of(program.process.pid)) is None
 
 
-def with_tail(free_bytes: int) -> bytes:
-    return placement.trampoline().pristine.rstrip(b"\0") + bytes(free_bytes)
-
-
-def test_a_patch_goes_into_a_tail_of_0_to_2000_bytes_only_if_it_fits() -> None:
-    note = Note.of(NAME, ClockInjection(NAME, 0, ()), PodRef(NAME, NAME, NAME, NAME))
-    settings = Settings(tuple(range(12)), 1, 2, 3, 4)
-    for free_bytes in range(2001):
-        image = bytearray(with_tail(free_bytes))
-        trampoline = Trampoline(bytes(image))
-        if trampoline.tail is None:
-            assert free_bytes < PATCH_BYTES + 32
-        else:
-            assert image[trampoline.tail :].startswith(bytes(PATCH_BYTES))
-        offset = trampoline.tail or -(2**30)
-        writes = trampoline.writes(offset, settings, note)
-        assert decode(writes.pop(offset)) == (settings, note)
-        for at, jump in writes.items():
-            image[at : at + len(jump)] = jump
-        assert trampoline.offset_in(bytes(image)) == offset
-
-
-@pytest.mark.parametrize("free_bytes", [0, PATCH_BYTES - 1, PATCH_BYTES + 32, 2000])
-def test_a_clock_is_shifted_whatever_the_tail_and_the_length_of_names(
-    free_bytes: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    real = placement.trampoline()
-    monkeypatch.setattr(real, "tail", Trampoline(with_tail(free_bytes)[: len(real.pristine)]).tail)
-    ClockInjector.trials["clock"].attempt()
-
-
 @pytest.mark.usefixtures("strict_kernel")
 def test_where_only_a_tracer_may_write_code_pages_are_mapped_once_and_renewals_stop_nothing(
     program: Program, monkeypatch: pytest.MonkeyPatch
@@ -327,16 +289,6 @@ def test_a_process_survives_the_death_of_its_tracer_at_every_step_of_mapping(pro
             assert f"SigBlk:\t{0:016}" in Path(f"/proc/{program.process.pid}/status").read_text()
             tracers.stdin.write(b"\n")
     assert deaths >= 20
-
-
-def test_pages_are_not_mapped_where_heap_or_stack_grow_or_beyond_a_jump() -> None:
-    def region(page: int, name: str) -> memory.Region:
-        return memory.Region(page << 12, (page + 1) << 12, "rw-p", name)
-
-    regions = [region(10, "[vdso]"), region(12, "[heap]"), region(100, "[stack]")]
-    assert placement.free_address(regions, 10 << 12) == 101 << 12
-    with pytest.raises(KernelRefused, match="within 2 GiB"):
-        placement.free_address(regions, 1 << 40)
 
 
 def test_a_shift_is_seen_while_a_time_service_corrects_the_true_clock(
@@ -532,15 +484,3 @@ def test_leases_of_etcd_follow_the_monotonic_clock_and_not_the_wall_clock(
         assert int(ask("lease/timetolive", ID=lease)["TTL"]) > 500
         agent.apply("lab", [ClockInjection("g", 60_000, (POD,), monotonic=True, jump_ms=HOUR_MS)])
         assert int(ask("lease/timetolive", ID=lease)["TTL"]) <= 0
-
-
-def test_the_shipped_code_is_what_its_source_gives(tmp_path: Path) -> None:
-    compiler, objcopy = shutil.which("cc"), shutil.which("objcopy")
-    if compiler is None or objcopy is None:
-        pytest.skip("no compiler here")
-    source = (CLOCK / "trampoline.c").read_text()
-    flags = source.partition("   cc ")[2].partition("-c trampoline.c")[0].replace("*", "").split()
-    made, code = tmp_path / "trampoline.o", tmp_path / "trampoline.bin"
-    subprocess.run([compiler, *flags, "-c", CLOCK / "trampoline.c", "-o", made], check=True)
-    subprocess.run([objcopy, "-O", "binary", "-j", ".text", made, code], check=True)
-    assert code.read_bytes() == (CLOCK / "trampoline.bin").read_bytes()

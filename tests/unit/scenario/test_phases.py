@@ -1,149 +1,30 @@
-"""The phases of a scenario under virtual time, in a World of a few lines."""
+"""The phases of a scenario under virtual time."""
 
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime, timedelta
-from typing import Any
+from dataclasses import replace
+from datetime import timedelta
 
 import msgspec
 import pytest
 
-from faultlab.contract.load import LoadChange, LoadOffer, LoadPace, LoadStatus, LoadWindow
-from faultlab.contract.run import FaultRecord
-from faultlab_operator.api import NetworkPartition, ScenarioSpec
+from faultlab.contract.load import LoadChange, LoadOffer, LoadPace, LoadWindow
+from faultlab_operator.api import NetworkPartition
 from faultlab_operator.common.times import format_time, parse_time
-from faultlab_operator.core import Key
 from faultlab_operator.scenario.observation import see_fault
-from faultlab_operator.scenario.phases import WARM_UP_PATIENCE_S, plan
+from faultlab_operator.scenario.phases import WARM_UP_PATIENCE_S
 from faultlab_operator.scenario.world import (
-    Action,
-    ApplyLoad,
-    ApplySystem,
     BeginPlan,
     ChangeSystem,
     Cleanup,
-    CollectHistory,
-    CreateFault,
-    DryRun,
-    FaultSeen,
     FinishLoad,
     HealFault,
-    Judge,
-    LoadSeen,
     Observation,
     OfferAtMost,
     Progress,
     SystemSeen,
 )
 
-DEMO = Key("RaftCluster", "lab", "demo")
-EPOCH = datetime(2026, 1, 31, tzinfo=UTC)
-WAYS = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check", "Done")
-
-
-def spec(**changes: Any) -> ScenarioSpec:
-    partition = {"topology": {"type": "minority"}, "duration": "10s"}
-    whole = {
-        "systems": [{"kind": "RaftCluster", "metadata": {"name": "demo"}}],
-        "load": {"system": {"kind": "RaftCluster", "name": "demo"}},
-        "warmUp": {"duration": "5s"},
-        "timeline": [{"at": "2s", "fault": {"kind": "NetworkPartition", "spec": partition}}],
-        "settle": "3s",
-        "expect": [{"check": "linearizable"}],
-        **changes,
-    }
-    return ScenarioSpec.model_validate(whole)
-
-
-def nothing(_world: "SimulatedWorld") -> None:
-    """Bends nothing."""
-
-
-@dataclass
-class SimulatedWorld:
-    """Everything takes a moment and works; tests bend it."""
-
-    scenario: ScenarioSpec = field(default_factory=spec)
-    now: datetime = EPOCH
-    seen: Observation = field(default_factory=lambda: Observation(systems={DEMO: SystemSeen()}))
-    progress: Progress = field(default_factory=Progress)
-    done: list[tuple[str, Action]] = field(default_factory=list)
-    offered_since: datetime = EPOCH
-    fault_at: dict[str, datetime] = field(default_factory=dict)
-    changed_at: datetime | None = None
-    begun: bool = False
-    bend: Callable[["SimulatedWorld"], None] = nothing
-
-    def run(self, limit_s: float = 600) -> "SimulatedWorld":
-        while self.progress.phase != "Done":
-            assert self.now < EPOCH + timedelta(seconds=limit_s), f"stuck in {self.progress.phase}"
-            self._pass_time()
-            self.bend(self)
-            step = plan("run", self.scenario, self.progress, self.seen, self.now)
-            self.progress = step.progress
-            for action in step.actions:
-                self.done.append((self.progress.phase, action))
-                self._do(action)
-            self.now += timedelta(seconds=max(0.01, step.requeue_after_s or 0.01))
-        return self
-
-    def phases(self) -> tuple[str, ...]:
-        return tuple(record.name for record in self.progress.phases)
-
-    def actions(self, kind: type) -> list[Any]:
-        return [action for _, action in self.done if isinstance(action, kind)]
-
-    def _pass_time(self) -> None:
-        load = self.seen.load
-        if load.status is not None:
-            elapsed = int((self.now - self._load_from).total_seconds() * 1e9)
-            status = load_status(load.status.phase, elapsed)
-            told = LoadOffer(begin=self.begun or None)
-            load = replace(load, status=msgspec.structs.replace(status, told=told, ended=load.status.ended))
-        faults = {}
-        for name, fault in self.seen.faults.items():
-            ended = self.now - self.fault_at[name] > timedelta(seconds=10)
-            faults[name] = replace(fault, over=fault.over or ended, closed=fault.closed or ended)
-        self.seen = replace(self.seen, load=load, faults=faults)
-
-    def _do(self, action: Action) -> None:
-        match action:
-            case DryRun():
-                self._see(refusals=())
-            case ApplySystem(key):
-                self._see(systems={key: SystemSeen(exists=True, ready=True)})
-            case ApplyLoad():
-                self._load_from = self.now
-                self._see(load=LoadSeen(exists=True, status=load_status("running", 0)))
-            case CreateFault(_, name):
-                self.fault_at.setdefault(name, self.now)
-                record = FaultRecord(name, "NetworkPartition", None, None, None, None)
-                self._see(faults={**self.seen.faults, name: FaultSeen(record)})
-            case ChangeSystem(key, changed):
-                before = self.seen.systems[key]
-                self._see(systems={key: replace(before, ready=False, changed=changed + 1)})
-                self.changed_at = self.now
-            case HealFault(name):
-                healed = replace(self.seen.faults[name], over=True, closed=True)
-                self._see(faults={**self.seen.faults, name: healed})
-            case FinishLoad():
-                self._see(load=replace(self.seen.load, status=load_status("finished", 0)))
-            case CollectHistory():
-                self._see(history_collected=True)
-            case Judge():
-                self._see(verdict="Pass")
-            case BeginPlan():
-                self.begun = True
-            case Cleanup() | OfferAtMost():
-                pass
-
-    def _see(self, **changes: Any) -> None:
-        self.seen = replace(self.seen, **changes)
-
-
-def load_status(phase: Any, elapsed_ns: int) -> LoadStatus:
-    window = LoadWindow(600, 300, 600, 0, 0, 1.0, 2.0)
-    return LoadStatus("demo", phase, 0, 0, 0, 0, 20, window, elapsed_ns, format_time(EPOCH), 0, 0)
+from .simulated_world import DEMO, EPOCH, WAYS, SimulatedWorld, load_status, spec
 
 
 def test_a_run_goes_through_all_phases_in_order_and_cleans_up() -> None:

@@ -14,7 +14,7 @@ from faultlab_operator.common.times import format_time
 from faultlab_operator.scenario.steady.validation import steady_state_errors
 from faultlab_operator.scenario.world import CreateFault, HealFault, OfferAtMost
 
-from .test_phases import SimulatedWorld, spec
+from .simulated_world import SimulatedWorld, spec
 
 RECOVERED = {"check": "recovered", "atMost": "4s"}
 HEALTHY = LoadPace(3.0, 20.0, 10.0, 30.0)

@@ -18,8 +18,8 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import HistoryCheck, LoadProfile, SystemRun
 
 from .sample import SPEC, S, Sample, sample
+from .simulated_world import SimulatedWorld
 from .test_load_during_a_run import machine_that_does, scenario
-from .test_phases import SimulatedWorld
 from .test_verdict import judged
 
 
