@@ -3,10 +3,11 @@ it."""
 
 from datetime import UTC, datetime
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
-from faultlab_chaos.contract.wire import PodRef, ProcessInjection, Trigger
+from faultlab_chaos.contract.wire import InjectionState, PodRef, ProcessInjection, Trigger
 from faultlab_operator.core import Key, rfc3339
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
@@ -122,3 +123,16 @@ def test_the_restart_after_a_kill_at_a_moment_counts_from_that_moment() -> None:
     assert (killed.trigger, killed.unseen) == (Trigger("prepared", 22, ("demo-1",)), True)
     kill.status.onsets[0].began_at = long_ago
     assert not injection_for(kill, scope()).unseen
+
+
+async def test_a_kill_at_a_moment_moves_to_the_successor_of_a_container_that_ended_before_it() -> None:
+    kill = fault(action="kill", when="prepared")
+    FAULT.choose(kill, scope(), ())
+    armed = injection_for(kill, scope(demo_1="second"))
+    assert ([pod.container_id for pod in armed.killed], armed.held) == (["second"], ())
+    reached = InjectionState(kill.id, "operator", armed.killed[0], True, "", 1000, 10**18)
+    agents = AsyncMock(**{"states.return_value": {"demo-1": reached}})
+    proof = await FAULT.prove(agents, kill, scope(demo_1="second"), True)
+    record_onsets(kill.status, dict(proof.onsets))
+    later = injection_for(kill, scope(demo_1="third"))
+    assert [pod.container_id for pod in (*later.killed, *later.held)] == ["second", "third"]

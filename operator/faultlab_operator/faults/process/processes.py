@@ -85,7 +85,9 @@ def _pause(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
 
 
 def _kill(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
-    """The successor of a killed container has another id. It is paused, unless the spec lets it run."""
+    """The successor of a killed container has another id. It is paused, unless the spec lets it run.
+
+    Until a moment has come, the victim is whichever container the pod has."""
     spec = fault.spec
     victims = {victim.name: victim.container for victim in fault.status.killed}
     began = {onset.name for onset in fault.status.onsets}
@@ -98,7 +100,7 @@ def _kill(fault: ProcessFault, refs: tuple[PodRef, ...]) -> ProcessInjection:
         LEASE_MS,
         held=tuple(successors) if spec.keeps_down else (),
         killed=tuple(
-            msgspec.structs.replace(ref, container_id=victims[ref.name])
+            ref if ref.name in waiting else msgspec.structs.replace(ref, container_id=victims[ref.name])
             for ref in refs
             if ref.name in victims
         ),
@@ -129,6 +131,11 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: boo
         left = ", ".join(sorted(states))
         return Proof(not left, f"{left} are still held" if left else "no process is held any longer")
     onsets = _onsets(fault, states) if fault.spec.triggered else ()
+    first_seen = {name for name, _ in onsets} - {onset.name for onset in fault.status.onsets}
+    for victim in fault.status.killed:
+        if victim.name in first_seen:
+            victim.container = states[victim.name].pod.container_id
+            victim.node = at[victim.name].node if victim.name in at else victim.node
     for name in fault.status.targets:
         state = states.get(name)
         if state is None and name in at:
