@@ -89,11 +89,12 @@ class Operator:
                 loads=loads,
                 http=http,
                 wake=self._queue.wake,
+                key=lambda: key.value,
             )
             agents = Agents(self._cache, http, self._settings.namespace, key, may_act=lambda: lock.held)
             self._connect(members, loads)
             pages = await server.start(
-                services, self._store, lambda: self._unready(lock), lambda: key.value, self._queue, agents
+                services, self._store, lambda: self._unready(lock), services.key, self._queue, agents
             )
             try:
                 await self._until_stopped(self._lead(connection, services, agents, lock, key))

@@ -32,6 +32,8 @@ class Services:
     """The session for requests to members, loads and agents. No credentials of the API server go with it."""
     wake: Callable[[Key, float], None]
     """`wake(key, after_s)`: schedules a reconcile."""
+    key: Callable[[], str] = str
+    """Returns the key that operator and agents share; empty until it is known."""
 
     async def announce(self, key: Key, news: tuple[str, str, str], *, uid: str) -> None:
         """Posts an Event (kind, reason, message) about the object with this uid, unless it is gone."""

@@ -1,10 +1,12 @@
 """LoadTest -> ConfigMap and one bare Pod: a load that died must not start again and spoil a history."""
 
+import hashlib
 from collections.abc import Iterator, Mapping
 from typing import Final
 
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import (
+    TOKEN_DIGEST,
     Arrival,
     Keys,
     LoadConfig,
@@ -160,11 +162,13 @@ def load_children(
     tls: Tls | None = None,
     options: Mapping[str, str] | None = None,
     certificates: str = "",
+    token: str = "",
 ) -> list[Object]:
     """The load's ConfigMap and Pod.
 
     `login` is the Secret of the user whom clients log in as where the LoadTest names none. A pod that runs
     a locustfile mounts no Secret: it gets `certificates`, the CA of `tls`, through its ConfigMap.
+    Whoever has `token` may change the members' addresses.
     """
     name = load.metadata.name
     labels = child_labels(APP, COMPONENT, name, load.spec.system.kind, load.spec.system.name)
@@ -180,7 +184,7 @@ def load_children(
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": child_metadata(load_pod_name(name), "LoadTest", load.metadata, labels),
-        "spec": _pod_spec(load, _login(load, login), tls, image),
+        "spec": _pod_spec(load, _login(load, login), tls, image, token),
     }
     return [config, pod]
 
@@ -210,10 +214,13 @@ def _files(load: LoadTest, login: str | None, tls: Tls | None) -> Iterator[tuple
         yield "locustfile", LOCUSTFILE_FOLDER, named or of_config(DEFAULT_KEY)
 
 
-def _pod_spec(load: LoadTest, login: str | None, tls: Tls | None, image: str) -> Object:
+def _pod_spec(load: LoadTest, login: str | None, tls: Tls | None, image: str, token: str) -> Object:
     files = list(_files(load, login, tls))
     mounts = [{"name": name, "mountPath": folder, "readOnly": True} for name, folder, _ in files]
     volumes = [{"name": name, **source} for name, _, source in files]
+    env: list[Object] = [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]
+    if token:
+        env.append({"name": TOKEN_DIGEST, "value": hashlib.sha256(token.encode()).hexdigest()})
     return {
         "restartPolicy": "Never",
         "terminationGracePeriodSeconds": TERMINATION_GRACE_S,
@@ -226,7 +233,7 @@ def _pod_spec(load: LoadTest, login: str | None, tls: Tls | None, image: str) ->
                 "image": image,
                 "imagePullPolicy": "IfNotPresent",
                 "command": ["faultlab-load", "--config", "/config/config.json"],
-                "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
+                "env": env,
                 "ports": [{"name": "web", "containerPort": LOCUST_PORT, "protocol": "TCP"}],
                 "resources": {
                     "requests": {"cpu": f"{100 * load.spec.workers}m", "memory": "128Mi"},

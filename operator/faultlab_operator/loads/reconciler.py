@@ -1,5 +1,6 @@
 """Reconciles a LoadTest: waits for its system, starts its pod once, and reports its progress."""
 
+import hmac
 import logging
 from collections.abc import Mapping
 from typing import Any, Final
@@ -127,6 +128,7 @@ class LoadTestReconciler:
             tls=tls,
             certificates=ca,
             options=kind.load_options(system),
+            token=self._token(load),
         )
         try:
             for child in children:
@@ -167,6 +169,7 @@ class LoadTestReconciler:
                 await self._write_status(load, "Starting", False, "Starting", _why_pending(pod), pod=name)
             return WAITING_S
         await self._follow(load, status)
+        await self._relocate(load, status)
         now = services.clock.monotonic()
         phase = _PHASES[status.phase]
         wait = self._counted.get(key, -COUNTERS_S) + COUNTERS_S - now
@@ -189,6 +192,26 @@ class LoadTestReconciler:
             await self._services.loads.offer(load.metadata.namespace, load.metadata.name, wanted)
         except MemberUnreachable as error:
             log.warning("%s; it is tried again", error)
+
+    async def _relocate(self, load: LoadTest, status: LoadStatus) -> None:
+        """Passes on the addresses of members whose pods were deleted or created again."""
+        namespace, system = load.metadata.namespace, load.spec.system
+        found = self._services.cache.get(system.kind, namespace, system.name)
+        if not status.addresses or status.phase in ("finished", "failed") or found is None:
+            return
+        kind = SYSTEMS[system.kind]
+        try:
+            hosts = {member.name: member.host for member in kind.doors(kind.resource.parse(found))}
+            current = {name: hosts.get(name) for name in status.addresses}
+            if current != status.addresses:
+                await self._services.loads.relocate(namespace, load.metadata.name, current, self._token(load))
+        except (MemberUnreachable, ValidationError) as error:
+            log.warning("%s; it is tried again", error)
+
+    def _token(self, load: LoadTest) -> str:
+        """Derived from the operator's key, so that it survives a restart, and valid for this load alone."""
+        key = self._services.key().encode()
+        return hmac.new(key, f"load {load.metadata.uid}".encode(), "sha256").hexdigest() if key else ""
 
     async def _write_status(
         self,

@@ -157,6 +157,10 @@ class LoadsHub:
         """
         await self._post(namespace, name, "offer", msgspec.json.encode(offer))
 
+    async def relocate(self, namespace: str, name: str, addresses: dict[str, str | None], token: str) -> None:
+        """Tells the load where its members are now; idempotent. Raises MemberUnreachable."""
+        await self._post(namespace, name, "addresses", msgspec.json.encode(addresses), token=token)
+
     async def inform(self, namespace: str, name: str, news: LabNews) -> None:
         """Sends the lab's events to the load, for its page.
 
@@ -165,7 +169,7 @@ class LoadsHub:
         await self._post(namespace, name, "lab", msgspec.json.encode(news), poll_after=False)
 
     async def _post(
-        self, namespace: str, name: str, what: str, body: bytes, *, poll_after: bool = True
+        self, namespace: str, name: str, what: str, body: bytes, *, poll_after: bool = True, token: str = ""
     ) -> None:
         """`poll_after`: what the load does may have changed."""
         load = self._at(namespace, name)
@@ -173,6 +177,7 @@ class LoadsHub:
             async with self._http.post(
                 f"{load.base}/faultlab/{what}",
                 data=body,
+                headers={"Authorization": f"Bearer {token}"} if token else None,
                 timeout=aiohttp.ClientTimeout(total=5),
                 allow_redirects=False,
             ) as response:

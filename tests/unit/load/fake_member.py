@@ -32,7 +32,7 @@ class FakeMember:
 
 
 @contextmanager
-def serving(answer: Answer) -> Iterator[FakeMember]:
+def serving(answer: Answer, host: str = "127.0.0.1", port: int = 0) -> Iterator[FakeMember]:
     member = FakeMember(answer)
 
     class Handler(socketserver.BaseRequestHandler):
@@ -55,7 +55,7 @@ def serving(answer: Answer) -> Iterator[FakeMember]:
         daemon_threads = True
         allow_reuse_address = True
 
-    with Server(("127.0.0.1", 0), Handler) as server:
+    with Server((host, port), Handler) as server:
         member.port = server.server_address[1]
         thread = threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True)
         thread.start()

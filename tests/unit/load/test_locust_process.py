@@ -1,5 +1,6 @@
 """The real process: Locust with its page, the lab's routes, and the history that it leaves."""
 
+import hashlib
 import json
 import os
 import signal
@@ -19,6 +20,7 @@ import pytest
 from fake_member import FakeMember, serving, store
 
 from faultlab.checker import check
+from faultlab.contract.load import TOKEN_DIGEST
 from faultlab.history.reading import read_events
 
 LOAD = [sys.executable, "-c", "from faultlab.load.main import main; main()"]
@@ -113,6 +115,31 @@ def test_a_run_offers_its_rate_to_every_member_and_leaves_a_complete_history(
     path.write_text("".join(json.dumps(event) + "\n" for event in events))
     assert check(read_events(path), "mixed").result == "valid"
     assert len(first.commands) + len(second.commands) == kinds["invoke"]
+
+
+@pytest.mark.parametrize("workers", [1, 2])
+def test_a_load_moves_to_a_members_new_address_only_with_the_token(
+    tmp_path: Path, workers: int, unused_tcp_port: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def relocate(address: str | None, token: str = "right") -> None:
+        body, headers = json.dumps({"m-0": address}).encode(), {"Authorization": f"Bearer {token}"}
+        urllib.request.urlopen(urllib.request.Request(f"{base}/faultlab/addresses", body, headers)).close()
+
+    monkeypatch.setenv(TOKEN_DIGEST, hashlib.sha256(b"right").hexdigest())
+    answer = store()
+    with serving(answer) as old, serving(answer, "127.0.0.2", old.port) as new:
+        config = _config(tmp_path, [old], workers=workers, sessions=False, retries=False)
+        with _running(config, unused_tcp_port) as base:
+            assert _wait_for(base, "running", at_least=20)["addresses"] == {"m-0": "127.0.0.1"}
+            for refusal, *request in (("403", "127.0.0.2", "wrong"), ("400", "a-name")):
+                with pytest.raises(urllib.error.HTTPError, match=refusal):
+                    relocate(*request)
+            relocate("127.0.0.2")
+            old.answer = lambda _: None
+            _wait_until(base, lambda _: len(new.commands) > 100)
+            relocate(None)
+            new.answer = lambda _: None
+            _wait_until(base, lambda _: b"is gone, and no other" in _get(f"{base}/faultlab/history"))
 
 
 def test_two_loads_with_workers_share_a_machine(

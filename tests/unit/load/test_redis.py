@@ -11,6 +11,7 @@ from stores import Load, members, redis
 from faultlab.checker import check
 from faultlab.contract.load import Mix
 from faultlab.contract.member import PeerAddress
+from faultlab.load.dialects import addresses
 from faultlab.load.dialects.contract import NotSent
 from faultlab.load.dialects.redis import POLL_EVERY_S, Connection, member_named
 from faultlab.load.login import Login
@@ -74,6 +75,15 @@ def test_a_primary_is_one_of_the_loads_members_or_nobody() -> None:
     assert member_named("127.0.0.1", 6380, (one, other)) is other
     assert member_named("127.0.0.1", 6381, (one, other)) is None
     assert member_named("127.0.0.2", 6380, (one, other)) is None
+
+
+def test_members_that_exchanged_their_addresses_are_known_by_the_new_ones() -> None:
+    pods = tuple(PeerAddress(f"m-{i}", f"127.0.0.{i}", client_port=6379) for i in (1, 2, 3))
+    addresses.update(pods, {"m-1": "127.0.0.2", "m-2": "127.0.0.1", "m-3": None})
+    try:
+        assert [member_named(pod.host, 6379, pods) for pod in pods] == [pods[1], pods[0], None]
+    finally:
+        addresses.update((), {})
 
 
 def _as_redis(reply: bytes | None) -> Callable[[list[bytes]], bytes | None]:

@@ -7,6 +7,8 @@ Beside Locust's own routes on LOCUST_PORT, a load pod serves:
   (the final read, part of the history), close the history. Answers 202 at once; `LoadStatus.phase`
   becomes `finished`. Safe to repeat.
 - `POST /faultlab/offer` with a `LoadOffer`: offer this from now on. Answers 202, or 409 once the load ends.
+- `POST /faultlab/addresses` with new `LoadStatus.addresses`: connect there from now on. Answers 202, or 403
+  without the bearer token of `TOKEN_DIGEST`.
 - `GET /faultlab/history`: the history so far as NDJSON, time-ordered; complete once `finished`. Whatever
   changed the load while it ran is recorded in it as well, as an `info` of the process `nemesis` whose value
   is a `LoadChange`.
@@ -18,6 +20,10 @@ from typing import Final, Literal
 import msgspec
 
 from faultlab.contract.member import PeerAddress
+
+TOKEN_DIGEST: Final = "FAULTLAB_LOAD_TOKEN_SHA256"
+"""The environment variable with the digest of the token that allows changing a load's addresses. Clients send
+their login to those addresses, so reaching the load's port or reading its pod must not be enough."""
 
 
 class Arrival(msgspec.Struct, frozen=True, rename="camel"):
@@ -323,6 +329,8 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """The locustfile's LoadTestShape, which sets the number of users; empty without one."""
     longest_wait_ms: float = 0.0
     """How long the oldest open request to a service has waited. Statistics know of it only once it ends."""
+    addresses: dict[str, str | None] = {}
+    """Where the members are that have no host name; None for one that has no pod."""
 
 
 def percentile(sorted_values: list[float], fraction: float) -> float | None:

@@ -34,6 +34,7 @@ from faultlab.contract.load import (
 )
 from faultlab.contract.load_timeline import ErrorCount
 from faultlab.load.change_log import ChangeLog
+from faultlab.load.dialects import addresses
 from faultlab.load.main import problem_of
 from faultlab.load.recorder import merge_paces, merge_windows, merged_history
 from faultlab.load.reports import WorkerReport, failed_if_dead, report_of
@@ -80,6 +81,7 @@ class Coordinator(Generic[WorkerT]):
         """Which stop condition was met."""
         self._ticks = AllTicks(config.workers)
         self._ticker: Ticker | None = None
+        self._addresses = addresses.first_addresses(config.members)
 
     def attach(self, environment: Environment) -> None:
         """Called once Locust has its runner: joins this process to it."""
@@ -101,6 +103,7 @@ class Coordinator(Generic[WorkerT]):
             runner.register_message("faultlab-finish", lambda **_: gevent.spawn(worker.finish))
             runner.register_message("faultlab-follow", lambda msg, **_: worker.follow(msg.data["rate"]))
             runner.register_message("faultlab-steer", lambda msg, **_: worker.steer(msg.data["rate"]))
+            runner.register_message("faultlab-addresses", lambda msg, **_: self.relocate(msg.data))
             gevent.spawn(self._report_forever, runner)
 
     def finish(self) -> None:
@@ -187,6 +190,11 @@ class Coordinator(Generic[WorkerT]):
             gevent.spawn(self._start, offer.users)
         return True
 
+    def relocate(self, current: dict[str, str | None]) -> None:
+        """Takes the members' addresses by name. Workers get them in answer to their next report."""
+        self._addresses = {name: current.get(name, before) for name, before in self._addresses.items()}
+        addresses.update(self._config.members, self._addresses)
+
     def users_asked(self, users: int, by: str) -> None:
         """Records a requested user count before Locust applies it."""
         runner = self.environment and self.environment.runner
@@ -249,6 +257,7 @@ class Coordinator(Generic[WorkerT]):
             write_problem=min((report.write_problem for report in reports), default=""),
             shaped_by=self._shaped_by,
             longest_wait_ms=max((report.longest_wait_ms for report in reports), default=0.0),
+            addresses=self._addresses,
         )
 
     def ticks(self) -> list[Tick]:
@@ -377,12 +386,15 @@ class Coordinator(Generic[WorkerT]):
                 report = report_of(self.worker)
                 report.ticks = self._ticker.over() if self._ticker else []
                 report.errors = self.worker.recorder.errors.totals()
+                report.addresses = self._addresses
                 runner.send_message("faultlab-report", msgspec.to_builtins(report))
             gevent.sleep(REPORT_INTERVAL_S)
 
     def _take_report(self, environment: Environment, msg: Any, **_: Any) -> None:
         report = self._reports[msg.node_id] = msgspec.convert(msg.data, WorkerReport)
         self._ticks.add(report.ticks)
+        if report.addresses != self._addresses:
+            environment.runner.send_message("faultlab-addresses", self._addresses, client_id=msg.node_id)
         if self._finishing and report.phase not in ("finishing", "finished"):
             # Locust passes over workers that were just stopped when it sends something to all.
             environment.runner.send_message("faultlab-drain", client_id=msg.node_id)

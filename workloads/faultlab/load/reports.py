@@ -31,6 +31,8 @@ class WorkerReport(msgspec.Struct):
     latency_sum_s: float = 0.0
     write_problem: str = ""
     longest_wait_ms: float = 0.0
+    addresses: dict[str, str | None] = {}
+    """See `LoadStatus.addresses`."""
     pid: int = msgspec.field(default_factory=os.getpid)
 
 

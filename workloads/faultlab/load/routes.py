@@ -1,5 +1,7 @@
 """The lab's routes beside Locust's own page; `faultlab.contract.load` describes them."""
 
+import hashlib
+import os
 from typing import Any
 
 import gevent
@@ -7,8 +9,9 @@ import msgspec
 from flask import Flask, Response, request
 from locust.env import Environment
 
-from faultlab.contract.load import LoadOffer
+from faultlab.contract.load import TOKEN_DIGEST, LoadOffer
 from faultlab.load.coordinator import Coordinator
+from faultlab.load.dialects.addresses import is_address
 from faultlab.load.faults_tab import FaultsTab
 
 
@@ -48,6 +51,20 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
             return Response(f"{problem}\n", status=400)
         taken = coordinator.offer(wanted)
         return Response("{}" if taken else "the load ends\n", status=202 if taken else 409)
+
+    @app.post("/faultlab/addresses")
+    def addresses() -> Response:
+        token = request.headers.get("Authorization", "").removeprefix("Bearer ")
+        if hashlib.sha256(token.encode()).hexdigest() != os.environ.get(TOKEN_DIGEST):
+            return Response("only the operator may change a load's addresses\n", status=403)
+        try:
+            current = msgspec.json.decode(request.get_data(), type=dict[str, str | None])
+        except msgspec.DecodeError as error:
+            return Response(f"not addresses by member: {error}\n", status=400)
+        if wrong := [each for each in current.values() if each is not None and not is_address(each)]:
+            return Response(f"not an IP address: {wrong[0]!r}\n", status=400)
+        coordinator.relocate(current)
+        return Response("{}", status=202, mimetype="application/json")
 
     @app.get("/faultlab/history")
     def history() -> Response:

@@ -17,6 +17,7 @@ from psycopg.conninfo import make_conninfo
 from psycopg.pq.abc import PGcancelConn, PGconn, PGresult
 
 from faultlab.contract.addresses import host_port
+from faultlab.load.dialects.addresses import to_dial
 from faultlab.load.dialects.contract import Gone, Indefinite, NotSent, Unanswered
 
 
@@ -39,6 +40,7 @@ class Wire:
 
     def __init__(self, host: str, port: int, parameters: Mapping[str, str], deadline: float) -> None:
         """Connects and logs in with libpq's `parameters`; raises NotSent."""
+        host = to_dial(host)
         address = host_port(host, port)
         try:
             # libpq would look the name up itself, and block all other clients meanwhile.

@@ -18,6 +18,7 @@ from typing import Any, ClassVar, Final
 
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
+from faultlab.load.dialects.addresses import current
 from faultlab.load.dialects.contract import (
     REFUSES_LOGIN,
     WANTS_LOGIN,
@@ -141,6 +142,8 @@ class Primary:
         self._named: tuple[bytes, int] | None = None
         """The primary's address as the home member reports it, if that is a replica."""
         self._resolve_at = 0.0
+        self._hosts: list[str | None] = []
+        """The members' addresses when the primary was last looked up."""
         self._found: PeerAddress
 
     def target(self, home: PeerAddress) -> PeerAddress:
@@ -170,21 +173,20 @@ class Primary:
         if role[0] != b"slave":
             self._found, self._named = home, None
             return
-        named = (role[1], role[2])
-        if named != self._named or self._clock() >= self._resolve_at:
+        named, hosts = (role[1], role[2]), [current(member.host) for member in self._members]
+        if (named, hosts) != (self._named, self._hosts) or self._clock() >= self._resolve_at:
             # Where it is none of the load's, home refuses the writes by itself, and says why.
             self._found = member_named(named[0].decode(), named[1], self._members) or home
-            self._named, self._resolve_at = named, self._clock() + RESOLVE_EVERY_S
+            self._named, self._hosts, self._resolve_at = named, hosts, self._clock() + RESOLVE_EVERY_S
 
 
 def member_named(host: str, port: int, members: Sequence[PeerAddress]) -> PeerAddress | None:
     """The member that others know under this host name or address, None where it is none of the load's."""
-    there = [member for member in members if member.client_port == port]
-    for member in there:
-        if member.host == host:
-            return member
+    there = {at: member for member in members if member.client_port == port and (at := current(member.host))}
+    if host in there:
+        return there[host]
     wanted = _addresses(host)
-    return next((member for member in there if wanted & _addresses(member.host)), None)
+    return next((member for at, member in there.items() if wanted & _addresses(at)), None)
 
 
 def _addresses(host: str) -> set[Any]:

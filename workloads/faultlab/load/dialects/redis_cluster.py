@@ -21,6 +21,7 @@ import hiredis
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects import redis
+from faultlab.load.dialects.addresses import current
 from faultlab.load.dialects.contract import (
     ClientError,
     Connect,
@@ -44,12 +45,16 @@ def slot_of(key: str) -> int:
     return crc_hqx((tag if tag and closed else key).encode(), 0) % SLOTS
 
 
-def _member_at(host: str, port: int, members: tuple[PeerAddress, ...]) -> PeerAddress | None:
-    return _resolved(host, port, members, time.monotonic() // redis.RESOLVE_EVERY_S)
+def _member_at(host: str, port: int, members: tuple[PeerAddress, ...], says: str) -> PeerAddress | None:
+    """An empty `host` means that of the member who `says` so."""
+    valid_for = (time.monotonic() // redis.RESOLVE_EVERY_S, *(current(member.host) for member in members))
+    return _resolved(host or current(says) or says, port, members, valid_for)
 
 
 @lru_cache(maxsize=256)
-def _resolved(host: str, port: int, members: tuple[PeerAddress, ...], _period: float) -> PeerAddress | None:
+def _resolved(
+    host: str, port: int, members: tuple[PeerAddress, ...], _valid_for: object
+) -> PeerAddress | None:
     """Nodes may announce host names, and looking one up can take seconds."""
     return redis.member_named(host, port, members)
 
@@ -83,7 +88,7 @@ class Connection(redis.Connection):
         host, _, port = endpoint.rpartition(":")
         if code not in ("MOVED", "ASK") or not port.isdigit():
             return reply
-        target = _member_at(host or self._host, int(port), self._members)
+        target = _member_at(host, int(port), self._members, self._host)
         if target is None:
             return Reply(hiredis.ReplyError(f"NOTMEMBER slot {slot} is at {endpoint}, which is not a member"))
         if code == "MOVED":
@@ -164,7 +169,7 @@ class SlotMap:
     def _take(self, source: PeerAddress, slots: Any) -> None:
         if isinstance(slots, list):
             ranges = (
-                (first, last, _member_at(host.decode() if host else source.host, port, self._members))
+                (first, last, _member_at(host.decode() if host else "", port, self._members, source.host))
                 for first, last, (host, port, *_), *_ in slots
             )
             self._ranges = sorted(ranges, key=lambda each: each[0])

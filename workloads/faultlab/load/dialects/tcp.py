@@ -4,6 +4,7 @@ import socket
 import time
 
 from faultlab.contract.addresses import host_port
+from faultlab.load.dialects.addresses import to_dial
 from faultlab.load.dialects.contract import Gone, Indefinite, NotSent
 from faultlab.load.dialects.tls import Tls, secured
 from faultlab.load.dialects.wires import wire_of
@@ -17,6 +18,7 @@ class TcpConnection:
 
     def __init__(self, host: str, port: int, timeout_s: float, tls: Tls | None = None) -> None:
         deadline = time.monotonic() + timeout_s
+        host = to_dial(host)
         self.address = host_port(host, port)
         try:
             connected = socket.create_connection((host, port), timeout=timeout_s)
