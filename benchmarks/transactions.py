@@ -5,6 +5,9 @@
 Each round runs the scenario slow-participant once for each kind and rate, in a world of its own. Customers
 only order. "healthy" is the time before the fault, and "slow" the time in which packets between payments and
 its database take 20 ms.
+
+--highest searches for the highest rate that each kind sustains. It uses constant rates too: a saga answers
+before it does the work, so customers who order again at once would only fill its queues.
 """
 
 import argparse
@@ -27,25 +30,38 @@ from faultlab_operator.systems.orders.tables import Speed, speeds
 
 KINDS = ("none", "twoPhaseCommit", "saga")
 PERIODS = ("healthy", "slow")
+FIRST_RATES = {"healthy": 80, "slow": 5}
+SUSTAINED_SHARE, SUSTAINED_NS = 0.9, 500_000_000
+"""A rate is sustained if this share of it is finished, and the median order is confirmed within this time."""
 FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
 
 
-def one_run(kind: str, rate: int, folder: Path) -> list[Speed]:
+class InconclusiveRun(SystemExit):
+    """The shop or the machine fell too far behind."""
+
+
+def one_run(kind: str, rate: int, folder: Path, *, fault: bool = True) -> list[Speed]:
     """The speed in each period."""
     settings = {
         "transactions": kind,
         "load.arrival.operationsPerSecond": rate,
         "load.mix": "{read: 0, write: 0, order: 100}",
-        "load.users": 4 * rate,
+        "load.users": min(4 * rate, 120),
         "load.keys.count": 50,
         "warmUp.duration": "6s",
+        **({} if fault else {"timeline": "[]"}),
     }
     options = [option for name, value in settings.items() for option in ("--set", f"{name}={value}")]
     command = [FAULTLAB, "run", "slow-participant", "--no-open", "--out", str(folder / "out"), *options]
     env = os.environ | {"FAULTLAB_HOME": str(folder / "home")}
     done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=300, check=False)
     if done.returncode:
-        raise SystemExit(f"{kind} at {rate} orders/s did not pass:\n{done.stdout}{done.stderr}")
+        error = (
+            InconclusiveRun
+            if (folder / "out" / "verdict.json").exists() and done.returncode == 2
+            else SystemExit
+        )
+        raise error(f"{kind} at {rate} orders/s did not pass:\n{done.stdout}{done.stderr}")
     run = load_run(folder / "out")
     ((_, _, shop),) = system_runs(run, fault_windows(run.record))
     return speeds(ShopRun(shop))
@@ -60,31 +76,60 @@ def medians(rounds: list[Speed]) -> dict[str, float]:
     }
 
 
+def sustains(kind: str, rate: int, period: str) -> bool:
+    print(f"{kind}, {period}, at {rate} orders/s", file=sys.stderr)
+    with tempfile.TemporaryDirectory() as folder:
+        try:
+            speed = one_run(kind, rate, Path(folder), fault=period == "slow")[-1]
+        except InconclusiveRun:
+            return False
+    return speed.finished_per_s >= SUSTAINED_SHARE * rate and (speed.finish_ns or 0) < SUSTAINED_NS
+
+
+def highest_rate(kind: str, period: str) -> dict[str, object]:
+    """Doubles the rate until it is too much, then tries halfway back."""
+    good, bad = 0, FIRST_RATES[period]
+    while bad < 10_000 and sustains(kind, bad, period):
+        good, bad = bad, 2 * bad
+    middle = (good + bad) // 2
+    if middle >= 5:
+        good, bad = (middle, bad) if sustains(kind, middle, period) else (good, middle)
+    return {"period": period, "transactions": kind, "sustainedPerS": good, "tooMuchPerS": bad}
+
+
+def at_rates(rates: list[int], rounds: int) -> list[dict[str, object]]:
+    measured: dict[tuple[int, str, str], list[Speed]] = defaultdict(list)
+    for number in range(1, rounds + 1):
+        for rate in rates:
+            for kind in KINDS:
+                print(f"round {number}: {kind} at {rate} orders/s", file=sys.stderr)
+                with tempfile.TemporaryDirectory() as folder:
+                    for period, speed in zip(PERIODS, one_run(kind, rate, Path(folder)), strict=True):
+                        measured[rate, period, kind].append(speed)
+    return [
+        {"rate": rate, "period": period, "transactions": kind, **medians(measured[rate, period, kind])}
+        for rate in rates
+        for period in PERIODS
+        for kind in KINDS
+    ]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--rates", type=int, nargs="+", default=(5, 30), help="orders a second")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--highest", action="store_true", help="find the highest rates instead, in one round")
     parser.add_argument("--json", type=file_argument, help="write the results here")
     arguments = parser.parse_args()
     if arguments.rounds < 1 or min(arguments.rates) < 5:
         parser.error("--rounds must be at least 1, and --rates at least 5")
     end_descendants_with_me()
-    measured: dict[tuple[int, str, str], list[Speed]] = defaultdict(list)
-    for number in range(1, arguments.rounds + 1):
-        for rate in arguments.rates:
-            for kind in KINDS:
-                print(f"round {number}: {kind} at {rate} orders/s", file=sys.stderr)
-                with tempfile.TemporaryDirectory() as folder:
-                    for period, speed in zip(PERIODS, one_run(kind, rate, Path(folder)), strict=True):
-                        measured[rate, period, kind].append(speed)
-    results = [
-        {"rate": rate, "period": period, "transactions": kind, **medians(measured[rate, period, kind])}
-        for rate in arguments.rates
-        for period in PERIODS
-        for kind in KINDS
-    ]
+    if arguments.highest:
+        results = [highest_rate(kind, period) for period in PERIODS for kind in KINDS]
+    else:
+        results = at_rates(arguments.rates, arguments.rounds)
     print("".join(f"{name:>16}" for name in results[0]))
     for row in results:
         print(
