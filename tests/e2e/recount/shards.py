@@ -56,6 +56,8 @@ def _gap(run: Run, shard: int, fault: Fault, until: int) -> tuple[int, int]:
 
 def _affected_by(run: Run, fault: Fault) -> Iterator[Affected]:
     hit = {e["detail"] for e in run.of_type("MemberHit") if e["subject"] == fault.event["subject"]}
+    if not re.search(" (kills|pauses) ", fault.event["message"]):
+        hit = set()  # A node behind a slow or lossy link still leads its shards.
     hit |= {node for node in members(run) if 2 * len(reachable(run, node, fault.start)) < len(members(run))}
     later = [
         (event["timeNs"], _leaders(run, event["timeNs"]))

@@ -13,7 +13,8 @@ PLACES = {1: ["", "2000"], 2: ["2000", None]}
 def store() -> Sample:
     """demo-3 is paused. The key b cannot be written until 1.6 s, and a until the fault ends."""
     until = {"a": 3 * S, "b": 1600 * MS}
-    made = short_run(lambda op: S <= op.time < until[str(op.key)], action="pause", onsets={"demo-3": at(S)})
+    pause = {"action": "pause", "does": "pauses demo-3", "onsets": {"demo-3": at(S)}}
+    made = short_run(lambda op: S <= op.time < until[str(op.key)], **pause)
     made.change(spec={**SPEC, "systems": [{"kind": "ShardedStore", "metadata": {"name": "demo"}}]})
     return made
 
@@ -37,6 +38,9 @@ def test_each_shard_has_its_own_takeover_and_outage(tmp_path: Path) -> None:
         "no write to it succeeded for 2.0 s, until 3.0 s.",
     ]
     assert verdict.headline[1].startswith("Other nodes took over 1 shard from demo-3; nobody took over 1")
+    assert verdict.headline[1].endswith(
+        "while waiting for a new leader, shard 2 went longest without a successful write, 2.0 s."
+    )
     assert "demo-0 remained directory leader." in verdict.story
     assert verdict.leader_title == "directory leader"
 

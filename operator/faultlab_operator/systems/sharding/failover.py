@@ -88,7 +88,8 @@ def summary(found: Sequence[Failover]) -> str:
     worst = max(found, key=lambda each: each.gap_ns)
     if worst.gap:
         clauses.append(
-            f"of these, shard {worst.shard} went longest without a successful write, {duration(worst.gap_ns)}"
+            f"while waiting for a new leader, shard {worst.shard} went longest without a successful write, "
+            f"{duration(worst.gap_ns)}"
         )
     text = "; ".join(clauses)
     return f"{text[0].upper()}{text[1:]}."
