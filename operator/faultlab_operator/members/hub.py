@@ -5,6 +5,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from typing import Final
 
 import aiohttp
@@ -35,6 +36,8 @@ class _Cluster:
         self.events: deque[MemberEvent] = deque(maxlen=REMEMBERED)
         self.subscribers: list[Subscriber] = []
         self.in_a_hurry = 0
+        self.generation = 0
+        """How often it was forgotten. A later system of the same name gets this same object."""
         self.closing: set[asyncio.Task[None]] = set()
 
     def settled(self) -> bool:
@@ -108,7 +111,7 @@ class MembersHub:
                     address,
                     hurried=cluster.is_unsettled if fetch_status is None else cluster.is_hurried,
                     on_status=lambda: self._notify(cluster),
-                    on_event=lambda event: self._take(cluster, event),
+                    on_event=partial(self._take, cluster, cluster.generation),
                     port=self._port,
                     uid=uids.get(member, ""),
                     status_type=status_type,
@@ -123,6 +126,7 @@ class MembersHub:
         for member in list(cluster.followers):
             cluster.drop(member)
         cluster.expected = ()
+        cluster.generation += 1
         cluster.events.clear()
         if not cluster.subscribers and not cluster.in_a_hurry:
             del self._clusters[system]
@@ -216,7 +220,9 @@ class MembersHub:
     def _cluster(self, system: Key) -> _Cluster:
         return self._clusters.setdefault(system, _Cluster(system))
 
-    def _take(self, cluster: _Cluster, event: MemberEvent) -> None:
+    def _take(self, cluster: _Cluster, generation: int, event: MemberEvent) -> None:
+        if generation != cluster.generation:
+            return  # A follower that is being closed still delivers what it has received.
         cluster.events.append(event)
         for subscriber in list(cluster.subscribers):
             try:

@@ -175,6 +175,26 @@ async def test_a_cluster_that_is_forgotten_is_left_alone(
     await until(lambda: all(one.is_closing() for member in members for one in member._streams))
 
 
+async def test_events_under_way_when_a_cluster_is_forgotten_do_not_reach_its_successor(
+    hub: MembersHub, members: list[Any], until: Any
+) -> None:
+    for _ in range(5):
+        members[0].emit("RoleChanged")
+    first: list[MemberEvent] = []
+
+    def forget_at_once(event: MemberEvent) -> None:
+        if not first:
+            first.append(event)
+            hub.forget(DEMO)
+
+    hub.subscribe(DEMO, forget_at_once)
+    follow(hub, members[:1])
+    await until(lambda: first and all(one.is_closing() for one in members[0]._streams))
+    remembered: list[MemberEvent] = []
+    hub.subscribe(DEMO, remembered.append)
+    assert remembered == []
+
+
 async def test_a_member_that_moved_is_followed_to_its_new_address(
     hub: MembersHub, members: list[Any], until: Any
 ) -> None:
