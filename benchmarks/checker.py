@@ -6,7 +6,7 @@ The histories are generated from a seed: 20 processes, 1,000 keys, 1 % info, and
 operations beside its share; once with each value written once and once with five values, and on one key with
 all 20 processes at once. Expected: under 10 s for each, file reading included. With Go on the PATH the same
 files go through Porcupine (github.com/anishathalye/porcupine), which uses all cores; where it does not come
-to a verdict within 30 s there is no ratio. Expected: a ratio of at most 2 for the check alone,
+to a verdict within 30 s there is no ratio. Expected: a ratio of at most 1 for the check alone,
 although ours includes pairing the events, which Porcupine's driver does while it reads.
 """
 
@@ -31,7 +31,7 @@ from faultlab_cli.outputs import file_argument
 PORCUPINE = Path(__file__).parent / "porcupine"
 TIMEOUT_S = 30.0
 EXPECTED_S = 10.0
-EXPECTED_RATIO = 2.0
+EXPECTED_RATIO = 1.0
 
 TARGET = Workload(operations=100_000, processes=20, keys=1000, hot=0.05, info=0.01)
 HISTORIES: dict[str, tuple[str, Workload]] = {
@@ -136,7 +136,8 @@ def main() -> None:
             model, workload = HISTORIES[name]
             path = Path(folder) / "history.ndjson"
             write_events(path, generate(workload, arguments.seed))
-            mine, other = [], []
+            mine: list[dict[str, Any]] = []
+            other: list[dict[str, Any]] = []
             for _ in range(arguments.rounds):
                 mine.append(ours(path, model))
                 undecided = any(found["result"] == "unknown" for found in other)

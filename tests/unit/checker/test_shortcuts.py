@@ -92,6 +92,23 @@ def test_the_direct_proof_accepts_nothing_that_the_general_path_refuses(
     assert quick == [answer(*case) for case in cases]
 
 
+@pytest.mark.parametrize("values", [None, 3])
+def test_runs_of_lone_operations_change_no_verdict(
+    values: int | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(check.__globals__, "prove_registers", lambda *_, **__: None)
+    monkeypatch.setattr(rounds, "register_has_order", lambda _: False)
+    seen: Counter[tuple[bool, bool]] = Counter()
+    for seed in range(SEEDS):
+        events = damaged(seed, 6 + seed % 30, keys=1 + seed % 4, values=values)
+        events = events[: len(events) - seed % 3]
+        found, proven = answer(events), prove_registers(events, cas=True)
+        assert proven is None or (found.result, found.operations, found.keys) == ("valid", *proven), seed
+        seen[found.result == "valid", proven is not None] += 1
+    assert seen[True, False] < SEEDS // 100
+    assert min(seen[True, True], seen[False, False]) > SEEDS // 4
+
+
 @pytest.fixture
 def on_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     """Every stream goes to disk, in several batches, and keys share buckets."""

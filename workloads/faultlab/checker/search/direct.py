@@ -1,8 +1,13 @@
 """Proves an ordinary history of registers valid straight from its events.
 
 Pairing, validating and partitioning cost several times as much as finding an easy order, so this does all
-three in one loop. If times never decrease from line to line, line numbers can replace them. On anything
+three in one loop. If times never decrease from line to line, the order of lines can replace them. On anything
 unusual it gives up, and the general path decides or reports the error.
+
+Most operations are *alone*: nothing else on their key is open meanwhile. They have only one possible order,
+so they are applied at once, and a run of them is recorded as one write of the value that it leaves. Any order
+of the recorded accesses gives one of all operations: put the run in the place of that write, and leave out
+the unknown writes directly before it, which nobody saw.
 """
 
 from collections import defaultdict
@@ -18,63 +23,132 @@ from faultlab.checker.values import freeze, same
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS
 
-_Open = dict[int | str, tuple[int, Event] | None]
-"""Each process's open invocation and its number; None once the process has ended with `info`."""
+
+class _Register:
+    """The open operations of one key, and the accesses that still need an order."""
+
+    __slots__ = ("accesses", "alone", "clock", "overlapping", "recorded", "value")
+
+    def __init__(self) -> None:
+        self.alone: Event | None = None
+        """The open invocation, if no other has been open beside it."""
+        self.overlapping: dict[int | str, tuple[int, Event]] = {}
+        """Otherwise the start and the invocation of each process."""
+        self.value: Hashable = None
+        """The present value; NO_VALUE if it depends on the order of the accesses."""
+        self.recorded: Hashable = None
+        """What `value` was after the last access."""
+        self.accesses: list[Access] = []
+        self.clock = 0
+        """Numbers the starts and ends of the accesses."""
+
+    def overlap(self, invoke: Event) -> None:
+        """Opens an operation beside others."""
+        if self.alone is not None:
+            self.overlapping[self.alone.process] = (self.end_run(), self.alone)
+            self.alone = None
+        self.clock += 1
+        self.overlapping[invoke.process] = (self.clock, invoke)
+
+    def end_run(self) -> int:
+        """Records the run of operations that were alone, and returns a start after it."""
+        self.clock += 3
+        if self.value != self.recorded:
+            self.accesses.append((self.clock - 2, self.clock - 1, NO_VALUE, self.value))
+        self.value = self.recorded = NO_VALUE
+        return self.clock
 
 
 def prove_registers(events: Sequence[Event], *, cas: bool) -> tuple[int, int] | None:
     """The numbers of operations and keys of a history that is proven valid; None if it is not proven."""
-    keys: defaultdict[str | None, list[Access]] = defaultdict(list)
-    opened: _Open = {}
+    registers: defaultdict[str | None, _Register] = defaultdict(_Register)
+    count = _apply(events, registers, cas=cas)
+    if count is None or None in registers:  # Without a key, the values may be [key, value] tuples.
+        return None
+    for register in registers.values():
+        if not accesses_have_order(sorted(register.accesses)):
+            return None
+    return count, len(registers)
+
+
+def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, cas: bool) -> int | None:
+    """Fills in the registers and returns the number of operations, or None to give up.
+
+    This is one long loop because a call for each event would add a third to its time.
+    """
+    # The register of each process's open operation; None for a process that may not invoke any.
+    opened: dict[int | str, _Register | None] = {NEMESIS: None}
     count, now = 0, events[0].time if events else 0
     need: Hashable
-    for number, event in enumerate(chain(events, _given_up(opened, events))):
-        process, kind = event.process, event.type
+    make: Hashable
+    for event in chain(events, _given_up(opened, events)):
         if event.time < now or event.uncertainty_ns:
             return None
-        now = event.time
+        now, process, kind = event.time, event.process, event.type
         if kind == "invoke":
-            if process in opened or process == NEMESIS:
+            if process in opened or event.model is not None:
                 return None
-            opened[process] = (number, event)
+            invoked = opened[process] = registers[event.key]
+            if invoked.alone is None and not invoked.overlapping:
+                invoked.alone = event
+            else:
+                invoked.overlap(event)
             continue
-        invoked = opened.pop(process, None)
-        if invoked is None:
-            if process == NEMESIS:
-                continue
-            return None
-        start, invoke = invoked
-        f, key, result = event.f, event.key, event.value
-        if invoke.f != f or invoke.key != key or invoke.model is not None:
+
+        register = opened.pop(process, None)
+        if register is None:
+            if process != NEMESIS:
+                return None
+            opened[process] = None
+            continue
+        invoke = register.alone
+        if invoke is None:
+            start, invoke = register.overlapping.pop(process)
+        else:
+            start, register.alone = 0, None
+        f = event.f
+        if invoke.f != f or invoke.key != event.key:
             return None
         count += 1
-        accesses = keys[key]
-        if kind == "info":
-            opened[process] = None
+
+        result = event.value if kind == "ok" else None
         if f == "read":
-            if kind == "ok":
-                need = result if type(result) is int or type(result) is str else freeze(result)
-                accesses.append((start, number, need, NO_VALUE))
-            continue
-        value = invoke.value
-        if f == "write":
-            need, make = NO_VALUE, value if type(value) is int or type(value) is str else freeze(value)
-        elif f == "cas" and cas and type(value) is list and len(value) == 2:
-            need, make = freeze(value[0]), freeze(value[1])
+            need = result if type(result) is int or type(result) is str else freeze(result)
+            make = NO_VALUE
         else:
-            return None
-        if kind == "ok":
+            value = invoke.value
+            if f == "write":
+                need = NO_VALUE
+                make = value if type(value) is int or type(value) is str else freeze(value)
+            elif f == "cas" and cas and type(value) is list and len(value) == 2:
+                need, make = freeze(value[0]), freeze(value[1])
+            else:
+                return None
             if result is not None and result is not value and not same(result, value):
                 return None
-            accesses.append((start, number, need, make))
-        elif kind == "info":
-            accesses.append((start, inf, need, make))
-    if None in keys:  # The values may be [key, value] tuples.
-        return None
-    return (count, len(keys)) if all(accesses_have_order(sorted(each)) for each in keys.values()) else None
+
+        if kind != "ok":
+            if kind == "info":
+                opened[process] = None
+                if make is not NO_VALUE:
+                    register.accesses.append((start or register.end_run(), inf, need, make))
+        elif start:
+            register.clock += 1
+            register.accesses.append((start, register.clock, need, make))
+        elif need is NO_VALUE or need == register.value:
+            if make is not NO_VALUE:
+                register.value = make
+        else:
+            start = register.end_run()
+            register.clock += 1
+            register.accesses.append((start, register.clock, need, make))
+            register.value = register.recorded = need if make is NO_VALUE else make
+    return count
 
 
-def _given_up(opened: _Open, events: Sequence[Event]) -> Iterator[Event]:
+def _given_up(opened: dict[int | str, _Register | None], events: Sequence[Event]) -> Iterator[Event]:
     """An `info` for each operation that is still open when this generator starts."""
-    for _, invoke in list(filter(None, opened.values())):
-        yield replace(invoke, type="info", time=events[-1].time)
+    for process, register in list(opened.items()):
+        if register is not None:
+            invoke = register.alone or register.overlapping[process][1]
+            yield replace(invoke, type="info", time=events[-1].time)
