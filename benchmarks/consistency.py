@@ -6,6 +6,10 @@
 The histories come from a seed: 20 concurrent clients, a key for every 100 operations, half of them reads, and
 1 % without an answer. They are linearizable, so no model can stop early. Times are CPU seconds. The
 linearizability checker runs on the same files for comparison.
+
+With several sizes it prints how many times as long each takes as the smallest: the median over the rounds. In
+a round, a smaller history is checked repeatedly, as many operations in all as the largest has, so that a busy
+machine disturbs all sizes alike. Expected of `sequential`: at most 12 times from 20,000 to 200,000.
 """
 
 import argparse
@@ -31,7 +35,7 @@ MODELS = ["linearizable", *(name for name, model in CONSISTENCY_MODELS.items() i
 
 
 def measure(path: Path, data_type: str, model: str, limit_s: float) -> tuple[str, float]:
-    """Returns the verdict and the CPU seconds of one round."""
+    """Returns the verdict and the CPU seconds of one check."""
     gc.collect()  # An earlier round's graph is not this one's to free.
     started = time.process_time()
     if model == "linearizable":
@@ -39,6 +43,19 @@ def measure(path: Path, data_type: str, model: str, limit_s: float) -> tuple[str
     else:
         verdict = check_events(read_events(path), model, time_limit_s=limit_s).result
     return verdict, time.process_time() - started
+
+
+def one_round(
+    paths: dict[int, Path], data_type: str, model: str, limit_s: float
+) -> dict[int, tuple[str, float]]:
+    """Returns the verdicts and the mean CPU seconds for each size."""
+    found = {}
+    for size, path in paths.items():
+        verdicts, seconds = zip(
+            *[measure(path, data_type, model, limit_s) for _ in range(max(paths) // size)], strict=True
+        )
+        found[size] = "/".join(sorted(set(verdicts))), statistics.mean(seconds)
+    return found
 
 
 def main() -> None:
@@ -60,20 +77,16 @@ def main() -> None:
                 write_events(path, generate(replace(workload, operations=size, keys=max(1, size // 100)), 1))
             for model in options.only:
                 rounds = [
-                    {
-                        size: measure(path, data_type, model, options.time_limit)
-                        for size, path in paths.items()
-                    }
-                    for _ in range(options.rounds)
+                    one_round(paths, data_type, model, options.time_limit) for _ in range(options.rounds)
                 ]
                 seconds = {size: statistics.median(each[size][1] for each in rounds) for size in sizes}
                 for size in sizes:
                     verdict = "/".join(sorted({each[size][0] for each in rounds}))
                     row = {"history": data_type, "model": model, "operations": size, "result": verdict}
-                    rows.append({**row, "seconds": seconds[size]})
+                    growth = statistics.median(each[size][1] / each[sizes[0]][1] for each in rounds)
+                    rows.append({**row, "seconds": seconds[size], "growth": round(growth, 2)})
                     line = f"{data_type:13} {model:18} {size:9,} {verdict:8} {seconds[size]:6.2f} s"
-                    growth = f", {seconds[size] / seconds[sizes[0]]:.1f} times" if size > sizes[0] else ""
-                    print(line + growth, flush=True)
+                    print(line + (f", {growth:.1f} times" if size > sizes[0] else ""), flush=True)
     if options.json:
         options.json.parent.mkdir(parents=True, exist_ok=True)
         options.json.write_text(json.dumps({"operations": sizes[-1], "results": rows}, indent=2))

@@ -69,7 +69,13 @@ def test_the_verdict_is_the_oracles(model: str, transactional: bool) -> None:
     assert min(verdicts[each] for each in ("valid", "invalid", "cycle")) > verdicts.total() / 100, verdicts
 
 
+@pytest.fixture
+def by_graph(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("faultlab.checker.consistency.check.prove_sequential", lambda *_: None)
+
+
 @KINDS
+@pytest.mark.usefixtures("by_graph")
 def test_the_search_for_a_sequential_order_needs_no_help_from_times(
     transactional: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -77,6 +83,7 @@ def test_the_search_for_a_sequential_order_needs_no_help_from_times(
     test_the_verdict_is_the_oracles("sequential", transactional)
 
 
+@pytest.mark.usefixtures("by_graph")
 @pytest.mark.parametrize("lists", [False, True], ids=["registers", "lists"])
 def test_a_linearizable_history_is_sequential_without_a_search(
     lists: bool, monkeypatch: pytest.MonkeyPatch

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from faultlab.checker.consistency import causal
+from faultlab.checker.consistency.direct import prove_sequential
 from faultlab.checker.consistency.eventual import eventual, healed_at
 from faultlab.checker.consistency.explain import explain
 from faultlab.checker.consistency.graph import Cycle, Graph
@@ -147,7 +148,10 @@ def check_consistency(
     try:
         if model.check is None:
             return result("valid", eventual(operations, healed_ns, settle_s))
-        history = History(operations, Budget(started + time_limit_s, memory_limit_mb << 20))
+        budget = Budget(started + time_limit_s, memory_limit_mb << 20)
+        if model.check is sequential and (reads := prove_sequential(operations, budget)) is not None:
+            return result("valid", _no_violation(reads))
+        history = History(operations, budget)
         model.check(history)
     except Undecided as reason:
         return result("unknown", str(reason))
@@ -164,8 +168,11 @@ def check_consistency(
         )
     if history.doubt:
         return result("unknown", history.doubt)
-    reads = sum(len(node.reads) for node in history.nodes)
-    return result("valid", f"no violation in {reads:,} read{'s' * (reads != 1)}")
+    return result("valid", _no_violation(sum(len(node.reads) for node in history.nodes)))
+
+
+def _no_violation(reads: int) -> str:
+    return f"no violation in {reads:,} read{'s' * (reads != 1)}"
 
 
 def linearizability_cycle(found: CheckResult) -> Violation | None:

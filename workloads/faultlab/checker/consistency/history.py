@@ -7,7 +7,7 @@ Sets of writes are integers with one bit per write. Each key numbers its own wri
 contiguous range of the bits in a set that spans all keys.
 """
 
-from collections.abc import Container, Hashable, Iterator, Sequence
+from collections.abc import Collection, Container, Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -17,7 +17,7 @@ from faultlab.checker.models.base import refuse
 from faultlab.checker.values import freeze
 from faultlab.history.operations import Operation
 
-_BYTES_PER_STEP = 1500
+BYTES_PER_STEP = 1500
 
 
 @dataclass(slots=True, eq=False)
@@ -114,10 +114,10 @@ class History:
         size = 0
         for operation in operations:
             own = steps(operation)
-            size += len(own) * _BYTES_PER_STEP
+            size += len(own) * BYTES_PER_STEP
             budget.check(size)
             if whole and is_transaction(operation) and operation.outcome != "fail":
-                size += len(own) * _BYTES_PER_STEP  # the whole transactions stay in memory
+                size += len(own) * BYTES_PER_STEP  # the whole transactions stay in memory
                 pending |= {self._add(operation, [step]): [step] for step in own}
                 continue
             self.transactional |= not whole and is_transaction(operation)
@@ -251,11 +251,13 @@ class History:
             return [freeze(element) for element in value or ()]
         if not isinstance(value, str):
             raise refuse(node.operation, f"a read of a list returns a list or a string, not {value!r}")
-        by = self._separators.get(key) or self._separators.setdefault(key, _separator(key))
-        if isinstance(by, int):
-            return [value[start : start + by] for start in range(0, len(value), by)]
-        *whole, rest = value.split(by)
-        return [*[element + by for element in whole], *([rest] if rest else [])]
+        by = self._separators.get(key) or separator(key.numbers)
+        if by is None:
+            raise _Ambiguous(
+                f"reads of {key.name} cannot be split into elements; end each value with a comma"
+            )
+        self._separators[key] = by
+        return split(value, by)
 
     def _writer(self, node: Node, key: Key, value: Hashable) -> int:
         numbers = key.numbers.get(value)
@@ -280,24 +282,37 @@ class History:
         )
 
 
-def _separator(key: Key) -> str | int:
-    """Returns the character that ends each appended string, or else their common length."""
-    texts = [value for value in key.numbers if isinstance(value, str) and value]
-    if len(texts) == len(key.numbers):
+def separator(appended: Collection[Hashable]) -> str | int | None:
+    """Returns the character that ends each appended string, or else their common length, or else None."""
+    texts = [value for value in appended if isinstance(value, str) and value]
+    if len(texts) == len(appended):
         if all(text.find(texts[0][-1]) == len(text) - 1 for text in texts):
             return texts[0][-1]
         if len(set(map(len, texts))) == 1:
             return len(texts[0])
-    raise _Ambiguous(f"reads of {key.name} cannot be split into elements; end each value with a comma")
+    return None
+
+
+def split(text: str, by: str | int) -> list[Hashable]:
+    """Splits joined strings at their `separator`."""
+    if isinstance(by, int):
+        return [text[start : start + by] for start in range(0, len(text), by)]
+    *whole, rest = text.split(by)
+    return [*[element + by for element in whole], *([rest] if rest else [])]
+
+
+def overlaps(before: Operation, operation: Operation) -> bool:
+    """Whether the operation began before another process had completed `before`."""
+    return (
+        before.process != operation.process
+        and (before.completed or 0) > operation.start + operation.widened[0]
+    )
 
 
 def _require_sequential(node: Node) -> None:
     if node.previous is not None:
         before, operation = node.previous.operation, node.operation
-        if (
-            before.process != operation.process
-            and (before.completed or 0) > operation.start + operation.widened[0]
-        ):
+        if overlaps(before, operation):
             why = f"overlaps event {before.index} of the same session; give each client its own session"
             raise refuse(operation, why)
 
