@@ -123,7 +123,7 @@ class Measurement:
                 rates = [f"{name} {rounds[name][-1].per_second:,.0f}/s" for name in systems]
                 self._log(f"{workload.name}: {', '.join(rates)}")
         targets.show_loads(self._console, loads)
-        self.verdicts += targets.load_verdicts(loads)
+        self.verdicts += targets.load_verdicts(loads) + targets.memory_verdicts(loads)
         self._results["load"] = {
             workload.name: {name: [_as_document(r) for r in rounds] for name, rounds in by_system.items()}
             for workload, by_system in loads.items()

@@ -14,7 +14,11 @@ from .load import Round, Workload
 
 WRITE_RATIO = {1: 2.0, 50: 3.0, 500: 2.0}
 """Times etcd's operations a second, by connections."""
+SMALL_WRITE_RATIO = {**WRITE_RATIO, 50: 4.0, 500: 6.0}
+"""The same for values of 64 bytes."""
 READ_RATIO = 3.0
+MEMORY_RATIO = 1.5
+"""Times the memory of etcd's members, after the last round of writes."""
 KILL_P50_MS, KILL_MAX_MS = 500.0, 1200.0
 TRANSFER_MS = 100.0
 REPLAY_S = 10.0
@@ -54,7 +58,10 @@ def load_verdicts(loads: Loads) -> list[Verdict]:
             continue
         ours, theirs = Cell(by_system["faultlab"]), Cell(by_system["etcd"])
         valid = bool(ours.counted and theirs.counted)
-        wanted = WRITE_RATIO[workload.connections] if workload.kind == "write" else READ_RATIO
+        wanted = READ_RATIO
+        if workload.kind == "write":
+            ratios = SMALL_WRITE_RATIO if workload.value_bytes == 64 else WRITE_RATIO
+            wanted = ratios[workload.connections]
         ratio = ours.median("per_second") / theirs.median("per_second")
         verdicts.append(
             Verdict(
@@ -75,6 +82,17 @@ def load_verdicts(loads: Loads) -> list[Verdict]:
                 )
             )
     return verdicts
+
+
+def memory_verdicts(loads: Loads) -> list[Verdict]:
+    """The members' mean resident memory after all writes. The faster system holds more keys by then."""
+    last = [by_system for workload, by_system in loads.items() if workload.kind == "write"][-1]
+    if "etcd" not in last:
+        return []
+    ours, theirs = (statistics.mean(last[system][-1].resident_mb) for system in ("faultlab", "etcd"))
+    measured = f"{ours / theirs:.2f} ({ours:.0f} against {theirs:.0f} MiB)"
+    met = ours <= MEMORY_RATIO * theirs
+    return [Verdict("memory after the writes: times etcd's", f"<= {MEMORY_RATIO}", measured, met)]
 
 
 def kill_verdicts(times: Times) -> list[Verdict]:

@@ -194,7 +194,7 @@ class RaftStatus(MemberStatus, frozen=True, rename="camel", kw_only=True):
     snapshot_index: int = 0
     """The last entry in the latest snapshot; 0 without one."""
     first_index: int = 1
-    """The first index of the log; entries before it are in the snapshot only."""
+    """The first entry in memory; a follower that lacks earlier ones gets a snapshot."""
     log_bytes: int = 0
     """The bytes of the log on disk."""
     language: int = 1

@@ -102,7 +102,7 @@ def gauges_of(node: RaftNode, storage: Storage) -> dict[str, tuple[str, float]]:
         "raft_term": ("The current term.", core.term),
         "raft_commit_index": ("The highest committed index known.", core.commit),
         "raft_applied_index": ("The highest index applied.", node.store.applied_index),
-        "raft_first_index": ("The first entry that the log still has.", core.first_index),
+        "raft_first_index": ("The first entry of the log that is still in memory.", core.first_index),
         "raft_last_index": ("The end of the log.", core.last_index),
         "raft_snapshot_index": ("The last entry in the latest snapshot.", core.snapshot.index),
         "raft_voters": ("Members with a vote.", len(configuration.voters)),

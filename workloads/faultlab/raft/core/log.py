@@ -1,10 +1,11 @@
 """One member's log in memory, and how far it is committed, applied, handed to the disk and synced.
 
-    offset <= snapshot.index <= applied <= commit <= last_index
+    offset, snapshot.index <= applied <= commit <= last_index
     synced <= written <= last_index        fdatasynced here; handed out to be; the end
 
 The log begins behind `offset`: what comes before is compacted (thesis, 5.1), and of it only the last term is
-known. Entries between `offset` and the snapshot's index are a tail kept for followers that lag a little.
+known. Entries between `offset` and the snapshot's index are a tail kept for followers that lag a little. To
+save memory `offset` may also pass the snapshot (`evict`): the entries between them are then only on the disk.
 
 applied may exceed commit only in a cluster that a break rule has broken: see `truncate`.
 """
@@ -141,7 +142,7 @@ class RaftLog:
         `index`."""
         ends = self._ends
         place = min(index, self.last_index) - self.offset
-        covered = ends[place] - ends[min(self.snapshot.index - self.offset, place)]
+        covered = ends[place] - ends[min(max(self.snapshot.index - self.offset, 0), place)]
         return self.offset + bisect_left(ends, ends[place] - share * covered, hi=place)
 
     def append(self, entries: list[Entry]) -> None:
@@ -201,6 +202,17 @@ class RaftLog:
         """The state up to `meta.index` is in a durable snapshot: drops the entries up to `keep_after`."""
         self.previous_snapshot, self.snapshot = self.snapshot, meta
         self.history.compact(meta.index)
+        self._drop_until(keep_after)
+
+    def evict(self, kept_bytes: int, at_most: int) -> None:
+        """Drops the oldest entries from memory until `kept_bytes` are left; only those that are applied and
+        synced, and none beyond `at_most`."""
+        last = min(at_most, self.applied, self.commit, self.synced)
+        candidates = range(self.offset, last)
+        too_old = bisect_left(candidates, True, key=lambda index: self.bytes_after(index) <= kept_bytes)
+        self._drop_until(self.offset + too_old)
+
+    def _drop_until(self, keep_after: int) -> None:
         count = keep_after - self.offset
         if count > 0:
             self._offset_term = self.term(keep_after)

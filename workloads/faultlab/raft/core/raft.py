@@ -210,6 +210,18 @@ class Raft:
             keep_after = self._roles.leadership.compactable(keep_after)
         self._log.compact(meta, keep_after)
 
+    def evict(self, kept_bytes: int) -> None:
+        """Frees the memory of applied entries beyond the last `kept_bytes`; a leader keeps what any follower
+        lacks. The host must take a snapshot whenever `needs_snapshot`, and not call this meanwhile."""
+        leadership = self._roles.leadership
+        self._log.evict(kept_bytes, self.last_index if leadership is None else leadership.matched_by_all)
+
+    @property
+    def needs_snapshot(self) -> bool:
+        """Whether a follower waits for evicted entries that no snapshot covers yet."""
+        leadership = self._roles.leadership
+        return leadership is not None and leadership.needs_snapshot
+
     def tail_before(self, index: int, share: float) -> int:
         """Returns the `keep_after_index` for `compact` that keeps `share` of the log between the previous
         snapshot and a new one at `index`."""

@@ -318,6 +318,19 @@ class Leadership:
             for peer in self.peers.values()
         )
 
+    @property
+    def matched_by_all(self) -> int:
+        """The last entry that every follower is known to have."""
+        return min((peer.match for peer in self.peers.values()), default=self._log.last_index)
+
+    @property
+    def needs_snapshot(self) -> bool:
+        """Whether a follower lacks entries that are neither in memory nor in the latest snapshot."""
+        log = self._log
+        return log.snapshot.index < log.offset and any(
+            peer.next <= log.offset for peer in self.peers.values()
+        )
+
     def compactable(self, keep_after: int) -> int:
         """`keep_after`, or less: a follower that is receiving the current snapshot needs the entries after
         it."""
@@ -420,6 +433,8 @@ class Leadership:
         """The next parts of a snapshot that the host still has: the latest one, or the one before if the
         follower has some of it."""
         state, log = self._state, self._log
+        if log.snapshot.index < log.offset:
+            return  # the log would not continue it; the host takes a newer one (`needs_snapshot`)
         sending = peer.sending
         kept = [log.snapshot]
         if sending is not None and not sending.begins:

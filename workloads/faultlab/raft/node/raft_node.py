@@ -186,6 +186,7 @@ class RaftNode:
             self.forwarder.expire(now_s)
             self._check_voter_status()
             self.gate.poll()
+            self.snapshots.evict()
         if not self._scheduled:
             self._turn()
 

@@ -27,6 +27,10 @@ from faultlab.raft.storage.snapshots import SnapshotWriter
 _KEPT_FRACTION = 0.25
 """The share of the log between two snapshots that is kept for followers that lag slightly."""
 
+_IN_MEMORY_BYTES = 4 * 1024 * 1024
+"""The end of the log that stays in memory when no follower is known to lack more. A follower that is further
+behind when the leader changes, or a new member, gets a snapshot."""
+
 _PATIENCE = 2
 """While a follower is being brought back by a snapshot, the next one is taken at so many times
 `snapshot_log_bytes`: with the second one after it the file is gone, and a slow follower begins anew. Until
@@ -103,17 +107,25 @@ class Snapshotting:
 
     @property
     def due(self) -> bool:
-        """Whether the log has grown to its bound, and a snapshot would cover more of it.
+        """Whether a follower waits for a snapshot, or the log has grown to its bound and one would cover more
+        of it.
 
         To be asked as time passes too: while writes are refused nothing is applied, and only a snapshot ends
         that. So a full log waits for no follower.
         """
-        grown = self._storage.bytes_behind_snapshot
-        if grown < self._limit_bytes or self._taking is not None or self._loading is not None:
+        if self._taking is not None or self._loading is not None:
             return False
-        if self._store.applied_index <= self._core.snapshot.index:
+        if self._core.needs_snapshot:
+            return True
+        grown = self._storage.bytes_behind_snapshot
+        if grown < self._limit_bytes or self._store.applied_index <= self._core.snapshot.index:
             return False
         return grown >= _PATIENCE * self._limit_bytes or not self._core.restoring_follower or self.log_is_full
+
+    def evict(self) -> None:
+        """Frees the memory of old entries, except while a snapshot is under way that they must continue."""
+        if self._taking is None and self._loading is None:
+            self._core.evict(_IN_MEMORY_BYTES)
 
     def take(self) -> None:
         """Begins the snapshot that is due."""

@@ -1,0 +1,25 @@
+"""Disasters in which members keep next to none of their log in memory: the usual seeds write too little."""
+
+import msgspec
+import pytest
+
+from faultlab.raft.node import snapshotting
+from faultlab.raft.node.snapshotting import Snapshotting
+from faultlab.raft.simulation.run import draw, simulate
+
+
+@pytest.mark.parametrize("snapshot_log_bytes", [6 * 1024, 1 << 30])
+def test_no_invariant_breaks_and_every_member_catches_up(monkeypatch, snapshot_log_bytes) -> None:
+    monkeypatch.setattr(snapshotting, "_IN_MEMORY_BYTES", 300)
+    on_demand = []
+    take = Snapshotting.take
+
+    def counted(self) -> None:
+        on_demand.append(self._core.needs_snapshot)
+        take(self)
+
+    monkeypatch.setattr(Snapshotting, "take", counted)
+    for seed in range(12):
+        options = msgspec.structs.replace(draw(seed)[0], snapshot_log_bytes=snapshot_log_bytes)
+        assert simulate(seed, options).violation is None, f"seed {seed}"
+    assert any(on_demand)
