@@ -6,9 +6,11 @@ Exits 0 once both files are written, whatever the verdict; 2 with a message when
 """
 
 import argparse
+import gc
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
 import msgspec
@@ -18,24 +20,37 @@ from faultlab.history.progress import showing_progress
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
-from faultlab_operator.replay.playback import replay
+from faultlab_operator.replay.playback import history_for_replay, replay
 from faultlab_operator.report.page import render_report
 from faultlab_operator.runs.errors import ScenarioError
-from faultlab_operator.runs.limits import check_timeout_s
-from faultlab_operator.runs.record import REPLAY_FILE, REPORT_FILE, VERDICT_FILE, replace_file
+from faultlab_operator.runs.limits import check_timeout_s, is_long
+from faultlab_operator.runs.record import HISTORY_FILE, REPLAY_FILE, REPORT_FILE, VERDICT_FILE, replace_file
 from faultlab_operator.scenario.nemesis.reproduction import reproduction
 
 CHECKS_SHARE = 0.8
 """The checks end after this fraction of the time; the rest is for the story, the replay and the report."""
+_YOUNG_OBJECTS = 200_000
 
 
+@contextmanager
+def _collecting_rarely() -> Iterator[None]:
+    """Operations form no cycles, but each batch of them would set off dozens of garbage collections."""
+    thresholds = gc.get_threshold()
+    gc.set_threshold(_YOUNG_OBJECTS)
+    try:
+        yield
+    finally:
+        gc.set_threshold(*thresholds)
+
+
+@_collecting_rarely()
 def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictDocument:
     """Judges the run and writes both files. Raises ScenarioError where the directory does not allow it.
 
     `timeout_s` replaces the run's own time for judging.
     """
     started = time.monotonic()
-    run = load_run(directory)
+    run = load_run(directory, history_for_replay(directory) if is_long(directory / HISTORY_FILE) else None)
     if timeout_s is None:
         timeout_s = check_timeout_s(run.record.spec, directory)
     deadline = started + CHECKS_SHARE * timeout_s

@@ -21,7 +21,7 @@ def is_unequal_cas(operation: Operation) -> bool:
 class Activity:
     """Counts of some operations. A tick is a time divided by TICK_NS."""
 
-    def __init__(self, operations: Iterable[Operation]) -> None:
+    def __init__(self, operations: Iterable[Operation] = ()) -> None:
         self.invoked: defaultdict[str | None, set[int]] = defaultdict(set)
         """By member: the ticks in which its clients began something."""
         self.reads: defaultdict[int, int] = defaultdict(int)
@@ -30,21 +30,30 @@ class Activity:
         self.unequal: defaultdict[int, int] = defaultdict(int)
         self.refused: defaultdict[int, int] = defaultdict(int)
         self.unknown: defaultdict[int, int] = defaultdict(int)
+        self.latencies: Counter[int] = Counter()
+        """The ok operations by their latency, in steps of LATENCY_STEP_NS."""
+        self.add(operations)
+
+    def add(self, operations: Iterable[Operation]) -> None:
+        """Counts more operations, in any order."""
         latencies: defaultdict[int, int] = defaultdict(int)
         for op in operations:
-            self.invoked[op.member].add(op.start // TICK_NS)
-            if (completed := op.completed) is None:
+            start, end, intended = op.start, op.end, op.intended
+            self.invoked[op.member].add(start // TICK_NS)
+            # `Operation.completed` and `Operation.due`, inlined for speed.
+            completed = op.given_up if end is None else end - op.widened[1]
+            if completed is None:
                 continue
             if op.outcome == "ok":
-                latencies[(completed - op.due) // LATENCY_STEP_NS] += 1
+                due = start if intended is None or start < intended else intended
+                latencies[(completed - due) // LATENCY_STEP_NS] += 1
                 counts = self.reads if op.f in READS else self.writes
             elif op.outcome == "fail":
                 counts = self.unequal if is_unequal_cas(op) else self.refused
             else:
                 counts = self.unknown
             counts[completed // TICK_NS] += 1
-        self.latencies = Counter(latencies)
-        """The ok operations by their latency, in steps of LATENCY_STEP_NS."""
+        self.latencies.update(latencies)
 
 
 @once_per_run

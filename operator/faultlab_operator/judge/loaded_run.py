@@ -13,7 +13,9 @@ from faultlab.history.table import (
     OperationList,
     StoredHistory,
 )
+from faultlab.history.totals import Totals, totals
 from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.judge.activity import Activity, activity
 from faultlab_operator.judge.leadership import leadership_periods
 from faultlab_operator.judge.lost_writes import Covered, Kept, Moment, Staleness, check_durability, staleness
 from faultlab_operator.judge.validity import history_ns
@@ -117,19 +119,35 @@ class RecordedRun:
             raise self.history.malformed
 
 
-def load_run(directory: Path) -> RecordedRun:
-    """Raises RecordError where the directory is not a run's."""
+def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> RecordedRun:
+    """Raises RecordError where the directory is not a run's.
+
+    `long_history` is read in place of the file if that is long, so that the caller sees its events too.
+    """
     record = read_record(directory)
     path = directory / HISTORY_FILE
     events = _until_done(read_run_events(directory))
     try:
         if is_long(path):
-            stored = StoredHistory(path)
+            stored = _stored(path, long_history)
             return RecordedRun(record, stored, stored.operations, events)
         history = list(read_events(path)) if path.exists() else []
     except HistoryError as error:
         raise RecordError(str(error)) from error
     return RecordedRun(record, history, paired(history), events)
+
+
+def _stored(path: Path, events: Iterable[Event] | None) -> StoredHistory:
+    """Counts the operations on their way to the disk, which saves loading all of them twice."""
+    whole, over_time = Totals(), Activity()
+
+    def count(batch: list[Operation]) -> None:
+        whole.add(batch)
+        over_time.add(batch)
+
+    stored = StoredHistory(path, count, events)
+    stored.operations.summaries.update({totals: whole, activity: over_time})
+    return stored
 
 
 def _until_done(events: list[RunEvent]) -> list[RunEvent]:

@@ -23,6 +23,7 @@ from faultlab_operator.runs.record import replace_file
 
 CACHE_FILE = "ticks.json.gz"
 _NS_PER_MS = 1_000_000
+_BATCH = 500
 _MAX_HANDOVERS = 24
 """Changes of holder per tick that a replay has at their own time; beyond that it samples, to stay small."""
 
@@ -51,16 +52,40 @@ def cached_ticks(
     """Like `ticks`. Those of a long history are saved beside it, so that the page need not wait minutes."""
     if not is_long(path):
         return ticks(path, since_ms, load, system, requests)
-    stat, file = path.stat(), path.with_name(CACHE_FILE)
-    source = f"{stat.st_size} {stat.st_mtime_ns} {since_ms} {load} {system}"
+    file, source = path.with_name(CACHE_FILE), _source(path, since_ms, load, system)
     with suppress(OSError, msgspec.DecodeError, *DAMAGED):
         cache = decode_stored(gzip.decompress(file.read_bytes()), _Cache)
         if cache.source == source:
             return cache.ticks
     found = list(ticks(path, since_ms, load, system, requests))
-    with suppress(OSError):  # Without the cache, the next replay only takes longer.
-        replace_file(file, gzip.compress(msgspec.json.encode(_Cache(source, found)), 1))
+    _save(file, _Cache(source, found))
     return found
+
+
+def events_saving_ticks(
+    path: Path, since_ms: int, load: str, system: str | None, requests: Requests | None = None
+) -> Iterator[Event]:
+    """Yields a history's events. Once all are read, `cached_ticks` need not read them again."""
+    source, ticker = _source(path, since_ms, load, system), _Ticker(since_ms, load, system, requests)
+    found: list[Tick | Holds] = []
+    batch: list[Event] = []
+    for event in read_events(path):
+        yield event
+        batch.append(event)
+        if len(batch) == _BATCH:
+            found += ticker.advance(batch)
+            batch.clear()
+    _save(path.with_name(CACHE_FILE), _Cache(source, [*found, *ticker.advance(batch), *ticker.finish()]))
+
+
+def _source(path: Path, since_ms: int, load: str, system: str | None) -> str:
+    stat = path.stat()
+    return f"{stat.st_size} {stat.st_mtime_ns} {since_ms} {load} {system}"
+
+
+def _save(file: Path, cache: _Cache) -> None:
+    with suppress(OSError):  # Without the cache, the next replay only takes longer.
+        replace_file(file, gzip.compress(msgspec.json.encode(cache), 1))
 
 
 def ticks(
@@ -68,39 +93,64 @@ def ticks(
 ) -> Iterator[Tick | Holds]:
     """Yields a history's ticks and lock holders. `since_ms` is the history's time 0, `load` the load's id and
     `system` the lock system's id, if any. `requests` classifies those of a service. Raises HistoryError."""
-    due: dict[int | str, int] = {}
-    held: dict[tuple[str, str], Hold] = {}
-    shown: tuple[Hold, ...] = ()
-    counts, end_ms = _Counts(), since_ms - since_ms % TICK_MS + TICK_MS
-    for event in read_events(path):
-        if event.process == NEMESIS:
-            continue
-        at_ms = since_ms + event.time // _NS_PER_MS
-        while at_ms >= end_ms:
-            report_progress(f"building the replay, at second {(end_ms - since_ms) // 1000:,} of the run")
-            yield Tick(end_ms, loads={load: counts.slice()})
-            if system is not None and shown != tuple(held.values()):
-                shown = tuple(held.values())
-                yield Holds(end_ms, system, shown)
-            counts, end_ms = _Counts(), end_ms + TICK_MS
-        if event.type == "invoke":
-            due[event.process] = event.time if event.intended is None else min(event.intended, event.time)
-        elif event.process in due:
-            latency_ns = event.time - due.pop(event.process)
-            outcome = event.type if requests is None else requests.outcome(event, latency_ns)
-            counts.ended[outcome] += 1
-            if outcome == "ok":
-                counts.latencies_ms.append(latency_ns / _NS_PER_MS)
-        if system is None:
-            continue
-        _hold(held, event)
-        if counts.handovers < _MAX_HANDOVERS and shown != tuple(held.values()):
-            counts.handovers += 1
-            shown = tuple(held.values())
-            yield Holds(at_ms, system, shown)
-    yield Tick(end_ms, loads={load: counts.slice()})
-    if system is not None and shown:
-        yield Holds(end_ms, system)
+    ticker = _Ticker(since_ms, load, system, requests)
+    for change in ticker.advance(read_events(path)):
+        report_progress(f"building the replay, at second {(change.at_ms - since_ms) // 1000:,} of the run")
+        yield change
+    yield from ticker.finish()
+
+
+class _Ticker:
+    """Turns events into ticks, a part of the history at a time. See `ticks` for the arguments."""
+
+    def __init__(self, since_ms: int, load: str, system: str | None, requests: Requests | None) -> None:
+        self._since_ms, self._load, self._system, self._requests = since_ms, load, system, requests
+        self._due: dict[int | str, int] = {}
+        self._held: dict[tuple[str, str], Hold] = {}
+        self._shown: tuple[Hold, ...] = ()
+        self._counts = _Counts()
+        self._end_ms = since_ms - since_ms % TICK_MS + TICK_MS
+
+    def advance(self, events: Iterable[Event]) -> Iterator[Tick | Holds]:
+        """Yields the ticks that end before the last of the events, and the changes of holder."""
+        due, requests, system = self._due, self._requests, self._system
+        end_ns = (self._end_ms - self._since_ms) * _NS_PER_MS
+        for event in events:
+            process, now = event.process, event.time
+            if process == NEMESIS:
+                continue
+            while now >= end_ns:
+                yield from self._next_tick()
+                end_ns += TICK_MS * _NS_PER_MS
+            if event.type == "invoke":
+                due[process] = now if event.intended is None or now < event.intended else event.intended
+            elif process in due:
+                latency_ns = now - due.pop(process)
+                outcome = event.type if requests is None else requests.outcome(event, latency_ns)
+                self._counts.ended[outcome] += 1
+                if outcome == "ok":
+                    self._counts.latencies_ms.append(latency_ns / _NS_PER_MS)
+            if system is None:
+                continue
+            _hold(self._held, event)
+            if self._counts.handovers < _MAX_HANDOVERS and self._shown != tuple(self._held.values()):
+                self._counts.handovers += 1
+                self._shown = tuple(self._held.values())
+                yield Holds(self._since_ms + now // _NS_PER_MS, system, self._shown)
+
+    def finish(self) -> Iterator[Tick | Holds]:
+        """Yields the last tick, after which nobody holds a lock."""
+        yield Tick(self._end_ms, loads={self._load: self._counts.slice()})
+        if self._system is not None and self._shown:
+            yield Holds(self._end_ms, self._system)
+
+    def _next_tick(self) -> Iterator[Tick | Holds]:
+        end_ms = self._end_ms
+        yield Tick(end_ms, loads={self._load: self._counts.slice()})
+        if self._system is not None and self._shown != tuple(self._held.values()):
+            self._shown = tuple(self._held.values())
+            yield Holds(end_ms, self._system, self._shown)
+        self._counts, self._end_ms = _Counts(), end_ms + TICK_MS
 
 
 def _hold(held: dict[tuple[str, str], Hold], event: Event) -> None:

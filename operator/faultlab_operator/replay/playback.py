@@ -24,14 +24,14 @@ from faultlab.contract.observatory import (
     Run,
 )
 from faultlab.contract.run import FaultRecord, VerdictDocument
-from faultlab.history.events import HistoryError
+from faultlab.history.events import Event, HistoryError
 from faultlab.history.reading import read_events
 from faultlab_operator.common.formatting import at_moment
 from faultlab_operator.core import Key
 from faultlab_operator.judge.steady.requests import Requests
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.replay.members import Members
-from faultlab_operator.replay.operations import cached_ticks
+from faultlab_operator.replay.operations import cached_ticks, events_saving_ticks
 from faultlab_operator.replay.outages import outages, starting_pods
 from faultlab_operator.replay.pods import homes
 from faultlab_operator.replay.proofs import proofs_of
@@ -289,14 +289,26 @@ def _wrong_answers(run: Recorded) -> Iterator[Mark]:
                 yield Mark(round(one.to_ms), "WrongAnswer", text, "alarm", _load_id(run), one.member)
 
 
+def history_for_replay(directory: Path) -> Iterator[Event]:
+    """The events of a long run. Reading all of them saves `replay` from reading them again."""
+    run = Recorded(directory)
+    path, since_ms = directory / HISTORY_FILE, unix_ms(run.record.load_started_at)
+    if since_ms is None:
+        return read_events(path)
+    return events_saving_ticks(path, since_ms, _load_id(run), _writers(run)[1], _requests(run))
+
+
+def _requests(run: Recorded) -> Requests | None:
+    return Requests((), run.record.spec) if run.record.of_requests else None
+
+
 def _ticks(run: Recorded, marks: Sequence[Mark]) -> Iterator[Change]:
     path, since_ms = run.directory / HISTORY_FILE, unix_ms(run.record.load_started_at)
     if since_ms is None or not path.exists():
         return
     load = _load_id(run)
     try:
-        requests = Requests((), run.record.spec) if run.record.of_requests else None
-        yield from cached_ticks(path, since_ms, load, _writers(run)[1], requests)
+        yield from cached_ticks(path, since_ms, load, _writers(run)[1], _requests(run))
         for kind in dict.fromkeys(run.record.kinds_of_systems.values()):
             if kind in SYSTEMS:
                 yield from SYSTEMS[kind].display.missing_marks(marks, read_events(path), since_ms)

@@ -1,5 +1,6 @@
 """The summaries that save the judge from reading a whole run again give the answers of a full read."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import accumulate
 from math import inf
@@ -7,11 +8,13 @@ from random import Random
 from statistics import median
 
 import pytest
+from msgspec.structs import replace
 
 from faultlab.history.operations import Operation, Outcome
 from faultlab.history.table import OperationList, OperationTable
+from faultlab.history.totals import Totals
 from faultlab_operator.judge import client_coverage
-from faultlab_operator.judge.activity import LATENCY_STEP_NS
+from faultlab_operator.judge.activity import LATENCY_STEP_NS, Activity
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.client_coverage import CoverageWindow, uncovered_sides
 from faultlab_operator.judge.load_calibration import calibration_notes
@@ -93,3 +96,33 @@ def test_the_median_latency_leaves_out_what_was_due_during_faults() -> None:
         for limit_ms in (median_ms - 0.001, median_ms):
             notes = calibration_notes({}, operations, Window(0, 5 * S), faults, limit_ms)
             assert bool(notes) == (median_ms > limit_ms), seed
+
+
+def test_summaries_of_batches_in_any_order_equal_those_of_the_sorted_run() -> None:
+    for seed in SEEDS:
+        rng = Random(seed)
+        operations = [
+            replace(
+                op,
+                f=rng.choice(["read", "write"]),
+                term=rng.choice([None, 1, 2]),
+                last_member=rng.choice("abcde"),
+                intended=rng.choice([None, op.start - MS, op.start + MS]),
+                widened=(0, rng.choice([0, MS])),
+            )
+            for op in random_operations(rng)
+        ]
+        shuffled, whole, over_time = rng.sample(operations, len(operations)), Totals(), Activity()
+        for first in range(0, len(shuffled), 70):
+            whole.add(shuffled[first : first + 70])
+            over_time.add(shuffled[first : first + 70])
+        assert vars(whole) == vars(Totals(operations)), seed
+        assert vars(over_time) == vars(Activity(operations)), seed
+
+        writes = [op for op in operations if op.is_write]
+        assert (whole.first_write_ns, whole.last_write_ns) == (writes[0].start, writes[-1].start), seed
+        assert whole.end_ns == max(op.completed or op.start for op in operations), seed
+        answered = [op.last_member for op in writes if op.outcome == "ok" and op.term is None]
+        assert list(whole.by_member) == list(dict.fromkeys(answered)), seed
+        steps = [(op.latency or 0) // LATENCY_STEP_NS for op in operations if op.outcome == "ok"]
+        assert over_time.latencies == Counter(steps), seed

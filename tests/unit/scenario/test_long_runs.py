@@ -14,6 +14,7 @@ from typer.testing import CliRunner
 
 from faultlab.contract.run import RunSummary
 from faultlab.history import progress
+from faultlab.history.source import open_plain
 from faultlab_cli.main import app
 from faultlab_operator.core import Settings
 from faultlab_operator.judge_run import judge_directory
@@ -59,6 +60,22 @@ def test_a_run_on_disk_gets_the_same_verdict_and_replay(
         messages.clear()
         replay(tmp_path)
     assert not messages, "the ticks come from their cache"
+
+
+def test_a_run_on_disk_is_read_once_for_the_verdict_and_the_replay(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    opened = []
+
+    def counting(path: Path) -> Any:
+        opened.append(path.name)
+        return open_plain(path)
+
+    sample(rate=100).write(tmp_path)
+    monkeypatch.setattr(limits, "IN_MEMORY_BYTES", 0)
+    monkeypatch.setattr("faultlab.history.reading.open_plain", counting)
+    judge_directory(tmp_path)
+    assert opened == [HISTORY_FILE]
 
 
 def test_the_time_for_judging_grows_with_the_history_unless_it_is_set(tmp_path: Path) -> None:

@@ -43,7 +43,9 @@ def batches(operations: Iterable[Operation]) -> Iterator[list[Operation]]:
 class Buckets:
     """Append-only. Forked processes may read it at the same time."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, rarely_read: bool = False) -> None:
+        # Version 2 does not look for shared objects: it writes twice as fast, and reads a third slower.
+        self._marshal_version = 2 if rarely_read else marshal.version
         self.sizes: Counter[int] = Counter()
         self._file = tempfile.TemporaryFile(prefix="faultlab-", buffering=0)  # noqa: SIM115
         weakref.finalize(self, self._file.close)
@@ -51,7 +53,7 @@ class Buckets:
 
     def append(self, bucket: int, operations: Sequence[Operation]) -> None:
         """Raises OSError if the disk is full."""
-        data = marshal.dumps(list(map(astuple, operations)))
+        data = marshal.dumps(list(map(astuple, operations)), self._marshal_version)
         self._extents.setdefault(bucket, []).append((self._file.seek(0, os.SEEK_END), len(data)))
         self.sizes[bucket] += len(operations)
         try:

@@ -38,15 +38,20 @@ class OperationList(list[Operation]):
 class OperationTable(Sequence[Operation]):
     """Stores each operation twice: by the second in which it started, and by key."""
 
-    def __init__(self, operations: Iterable[Operation]) -> None:
+    def __init__(
+        self, operations: Iterable[Operation], on_batch: Callable[[list[Operation]], None] | None = None
+    ) -> None:
+        """`on_batch` sees the operations while they are in memory anyway, in the order given."""
         self.keyed = Groups()
         self.hidden: frozenset[int] = frozenset()
         """The indexes of operations that are stored, but not part of the sequence."""
         self.summaries: dict[object, Any] = {}
-        self._timed = Buckets()
+        self._timed = Buckets(rarely_read=True)
         self._spans: dict[int, tuple[int, int]] = {}
         """For each slot, bounds on when its operations were due and when they completed."""
         for batch in batches(operations):
+            if on_batch is not None:
+                on_batch(batch)
             self.keyed.add(batch)
             slots: defaultdict[int, list[Operation]] = defaultdict(list)
             for operation in batch:
@@ -110,27 +115,35 @@ class OperationTable(Sequence[Operation]):
 class StoredHistory:
     """A history file with its operations in a table. Iterating over it reads the events again."""
 
-    def __init__(self, path: Path) -> None:
-        """Raises HistoryError if a line is not an event, and OSError."""
+    def __init__(
+        self,
+        path: Path,
+        on_batch: Callable[[list[Operation]], None] | None = None,
+        events: Iterable[Event] | None = None,
+    ) -> None:
+        """Raises HistoryError if a line is not an event, and OSError.
+
+        `on_batch`: see OperationTable. `events` are the file's, from a caller that reads it anyway.
+        """
         self._path = path
         self.nemesis: list[Event] = []
         self.malformed: HistoryError | None = None
         """The first event that could not be paired; the table has the operations before it."""
-        self.operations = OperationTable(self._operations())
+        self.operations = OperationTable(self._operations(self if events is None else events), on_batch)
 
     def __iter__(self) -> Iterator[Event]:
         return read_events(self._path)
 
-    def _operations(self) -> Iterator[Operation]:
+    def _operations(self, events: Iterable[Event]) -> Iterator[Operation]:
         try:
-            yield from stream_operations(self._noting_nemesis())
+            yield from stream_operations(self._noting_nemesis(events))
         except HistoryError as error:
             if error.event is None:
                 raise
             self.malformed = error
 
-    def _noting_nemesis(self) -> Iterator[Event]:
-        for event in self:
+    def _noting_nemesis(self, events: Iterable[Event]) -> Iterator[Event]:
+        for event in events:
             if event.process == NEMESIS:
                 self.nemesis.append(event)
             yield event
@@ -192,14 +205,17 @@ def map_keys(
 
 
 def once_per_run(function: Callable[[Sequence[Operation]], T]) -> Callable[[Sequence[Operation]], T]:
-    """Decorates a summary of all operations, so that it is computed only once."""
+    """Decorates a summary of all operations, so that it is computed only once.
+
+    The result is kept in `summaries` under the decorated function. Whoever has it already may put it there.
+    """
 
     @functools.wraps(function)
     def cached(operations: Sequence[Operation]) -> T:
         if not isinstance(operations, OperationTable | OperationList):
             return function(operations)
-        if function not in operations.summaries:
-            operations.summaries[function] = function(operations)
-        return cast(T, operations.summaries[function])
+        if cached not in operations.summaries:
+            operations.summaries[cached] = function(operations)
+        return cast(T, operations.summaries[cached])
 
     return cached

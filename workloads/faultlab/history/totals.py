@@ -3,22 +3,22 @@
 from array import array
 from bisect import insort
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from faultlab.history.operations import READS, Operation
 from faultlab.history.table import once_per_run
 
 
 class Totals:
-    """Summarizes operations that are ordered by start. Times are nanoseconds."""
+    """Summarizes operations, which may be added in any order. Times are nanoseconds."""
 
-    def __init__(self, operations: Sequence[Operation]) -> None:
+    def __init__(self, operations: Iterable[Operation] = ()) -> None:
         self.outcomes = {"ok": 0, "fail": 0, "info": 0}
         self.members: set[str | None] = set()
         """The members that clients were connected to."""
         self.error_codes: set[str] = set()
         """The first word of each error."""
-        self.end_ns = operations[0].start if operations else 0
+        self.end_ns = 0
         """The last start or completion."""
         self.first_write_ns: int | None = None
         self.last_write_ns: int | None = None
@@ -27,29 +27,46 @@ class Totals:
         """The completion times of successful writes, in ascending order."""
         self.by_term: defaultdict[int, array[int]] = defaultdict(lambda: array("q"))
         self.by_member: defaultdict[str | None, array[int]] = defaultdict(lambda: array("q"))
-        """The same times by term or, for writes without one, by the member that answered."""
+        """The same times by term or, for writes without one, by the member that answered. Members are in the
+        order in which their first such writes began, which breaks ties between them."""
         self.last_end_ns: dict[str, int] = {}
         """The latest `end` of a successful write, by `f`."""
-        for operation in operations:
-            self._add(operation)
+        self._first_by_member: dict[str | None, tuple[int, int]] = {}
+        self.add(operations)
 
-    def _add(self, op: Operation) -> None:
-        self.outcomes[op.outcome] += 1
-        self.members.add(op.member)
-        if op.error:
-            self.error_codes.add(op.error.partition(" ")[0])
-        completed = op.completed or op.start
-        if completed > self.end_ns:
-            self.end_ns = completed
-        if op.f in READS:
-            return
-        if self.first_write_ns is None:
+    def add(self, operations: Iterable[Operation]) -> None:
+        """Counts more operations. It is fastest if they are roughly in the order of time."""
+        outcomes, members = self.outcomes, self.members
+        for op in operations:
+            # `Operation.completed`, inlined for speed.
+            completed = (op.given_up if op.end is None else op.end - op.widened[1]) or op.start
+            if not members:
+                self.end_ns = op.start  # Times may be negative.
+            if completed > self.end_ns:
+                self.end_ns = completed
+            outcomes[op.outcome] += 1
+            members.add(op.member)
+            if op.error:
+                self.error_codes.add(op.error.partition(" ")[0])
+            if op.f not in READS:
+                self._add_write(op, completed)
+        for member in sorted(self.by_member, key=self._first_by_member.__getitem__):
+            self.by_member[member] = self.by_member.pop(member)
+
+    def _add_write(self, op: Operation, completed: int) -> None:
+        if self.first_write_ns is None or op.start < self.first_write_ns:
             self.first_write_ns = op.start
-        self.last_write_ns = op.start
+        if self.last_write_ns is None or op.start > self.last_write_ns:
+            self.last_write_ns = op.start
         if op.outcome == "ok" and op.end is not None:
             if op.end >= self.last_end_ns.get(op.f, op.end):
                 self.last_end_ns[op.f] = op.end
-            own = self.by_member[op.last_member] if op.term is None else self.by_term[op.term]
+            if op.term is None:
+                own, place = self.by_member[op.last_member], (op.start, op.index)
+                if not own or place < self._first_by_member[op.last_member]:
+                    self._first_by_member[op.last_member] = place
+            else:
+                own = self.by_term[op.term]
             for times in (self.acknowledged, own):
                 if times and completed < times[-1]:
                     insort(times, completed)
@@ -59,5 +76,5 @@ class Totals:
 
 @once_per_run
 def totals(operations: Sequence[Operation]) -> Totals:
-    """The totals of operations that are ordered by start."""
+    """The totals of a whole run."""
     return Totals(operations)
