@@ -168,13 +168,10 @@ def _kept(
 
 
 def _tested(key: Key, reads: Sequence[Operation], moments: Sequence[Moment]) -> list[Moment]:
-    if not moments:
-        return []
-    relying = [(key.relies_on(read), read.start) for read in reads]
     return [
         moment
         for moment in moments
-        if any(written < moment.written_ns and start > moment.read_ns for written, start in relying)
+        if any(read.start > moment.read_ns and key.relies_on(read) < moment.written_ns for read in reads)
     ]
 
 

@@ -130,9 +130,11 @@ class _Register:
 
     def newer(self, read: Operation) -> Operation | None:
         over = self._since(read)
-        for place in range(bisect_right(self._ends, over), bisect_left(self._ends, read.start)):
+        ends, place = self._ends, bisect_right(self._ends, over)
+        while place < len(ends) and ends[place] < read.start:
             if self.acknowledged[place].start > over:
                 return self.acknowledged[place]
+            place += 1
         return None
 
     def gone(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> Gone:
