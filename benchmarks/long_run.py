@@ -5,6 +5,7 @@
 Simulates raft-leader-partition once, and lengthens its settling by repeating its history on the same 50 keys
 with new values. Memory is the peak of the resident sets of all processes together. Expected: every run passes
 in under 1 GB, and no operation costs more than 1.5 times as much CPU time as one of the shortest run.
+From a million operations on, `judge` takes at most 1.5 times as much CPU time as `check`.
 Ten million operations need 6 GB in the temporary directory.
 """
 
@@ -33,6 +34,9 @@ from faultlab_operator.runs.record import HISTORY_FILE, read_record, write_recor
 FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
 EXPECTED_MB = 1000
 EXPECTED_GROWTH = 1.5
+EXPECTED_JUDGE_TO_CHECK = 1.5
+RATIO_FROM_OPERATIONS = 1_000_000
+"""In shorter runs the start of the process and the report weigh too much."""
 
 
 def lengthen(short: Path, long: Path, operations: int) -> int:
@@ -139,6 +143,14 @@ def main() -> None:
         for run in runs
         for command in ("judge", "check")
     )
+    for run in runs:
+        if run["operations"] >= RATIO_FROM_OPERATIONS:
+            ratio = run["judgeToCheck"]["cpuSeconds"]
+            met &= ratio <= EXPECTED_JUDGE_TO_CHECK
+            print(
+                f"{run['operations']:,} operations: judge takes {ratio:.2f} times the CPU time of check; "
+                f"expected at most {EXPECTED_JUDGE_TO_CHECK}"
+            )
     print("all expectations met" if met else "an expectation was not met")
     if arguments.json:
         report = {"benchmark": "long_run", "cpus": os.cpu_count(), "runs": runs, "met": met}
