@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import msgspec
 import pytest
 from side_by_side import targets
 from side_by_side.cluster import Cluster
@@ -86,13 +87,30 @@ def test_the_median_is_of_the_rounds_that_count() -> None:
 
 def test_a_target_is_met_by_the_ratio_and_not_reported_when_no_round_counts() -> None:
     workload = Workload("write", 64, 50)
-    [ratio, p99] = targets.load_verdicts({workload: {"faultlab": [measured(3000)], "etcd": [measured(1000)]}})
+    [ratio, p99] = targets.load_verdicts({workload: {"faultlab": [measured(4000)], "etcd": [measured(1000)]}})
     assert ratio.met is True
     assert p99.met is True
-    [ratio, _] = targets.load_verdicts({workload: {"faultlab": [measured(2999)], "etcd": [measured(1000)]}})
+    [ratio, _] = targets.load_verdicts({workload: {"faultlab": [measured(3999)], "etcd": [measured(1000)]}})
     assert ratio.met is False
     slow_client = {workload: {"faultlab": [measured(9000)], "etcd": [measured(1000, client=99)]}}
     assert [verdict.met for verdict in targets.load_verdicts(slow_client)] == [None, None]
+
+
+def test_memory_is_compared_after_the_last_writes() -> None:
+    def verdict(ours: float) -> bool | None:
+        last = {"faultlab": [resident(900), resident(ours)], "etcd": [resident(100)]}
+        other = {"faultlab": [resident(900)], "etcd": [resident(1)]}
+        loads = {
+            Workload("write", 64, 50): other,
+            Workload("write", 1024, 50): last,
+            Workload("read", 64, 50): other,
+        }
+        return targets.memory_verdicts(loads)[0].met
+
+    def resident(mb: float) -> Round:
+        return msgspec.structs.replace(measured(1000), resident_mb=[mb - 10, mb, mb + 10])
+
+    assert (verdict(150), verdict(151)) == (True, False)
 
 
 def test_a_failover_is_held_to_its_median_and_its_maximum() -> None:
