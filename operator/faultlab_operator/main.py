@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from faultlab_operator.core.lazy_packages import defer_package
 from faultlab_operator.core.settings import Settings
 from faultlab_operator.errors import BadSetting, OperatorError
 
@@ -78,6 +79,12 @@ def _shrink_tls_buffers() -> None:
     SSLProtocol.max_size = TLS_BUFFER_BYTES
 
 
+def _defer_unused_libraries() -> None:
+    """Saves the memory of `kubernetes`' synchronous half. Call this before anything imports it or kopf."""
+    defer_package("kubernetes")
+    defer_package("kubernetes.utils")  # Only its `quantity` is used.
+
+
 def _print_link(settings: Settings) -> int:
     from faultlab_operator.http.observatory.link import page_link
     from faultlab_operator.kube.connection import find_connection
@@ -88,6 +95,7 @@ def _print_link(settings: Settings) -> int:
 
 def main(argv: Sequence[str] | None = None) -> int:
     """The console script; returns the exit code."""
+    _defer_unused_libraries()
     options = _parser().parse_args(argv)
     _log_to_stderr(options.debug)
     try:

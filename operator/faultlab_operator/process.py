@@ -19,6 +19,7 @@ import kopf
 from faultlab_operator import watch
 from faultlab_operator.core import Cache, Key, Reconciler, Settings, SystemClock, WorkQueue
 from faultlab_operator.core.cache import Object
+from faultlab_operator.core.heap import keep_trimmed
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
@@ -156,6 +157,7 @@ class Operator:
             *(asyncio.create_task(each.run(), name=kind) for kind, each in systems.items()),
             asyncio.create_task(self._refill(services.kube), name="refill"),
             asyncio.create_task(RunRetention(services, self._store).run(), name="artifacts"),
+            asyncio.create_task(keep_trimmed(), name="heap"),
         ]
         log.info(
             "serving %s in %s", ", ".join(reconcilers), self._settings.watch_namespaces or "all namespaces"

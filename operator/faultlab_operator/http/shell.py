@@ -13,7 +13,6 @@ from markupsafe import Markup
 
 from faultlab_operator.http.guard import CLOSED
 from faultlab_operator.report.inline import source_hash
-from faultlab_operator.report.templating import environment
 
 EXAMPLE: Final = "raft-leader-partition"
 """A scenario to begin with: it comes with the package, so that it is there without a checkout too."""
@@ -23,6 +22,9 @@ _OWN: Final = "faultlab_operator.http"
 
 def html_page(template: str, **values: object) -> web.Response:
     """A template that extends `base.html`: a whole page, which refreshes itself while visible."""
+    # Jinja2 takes 2 MB, which an operator whose pages nobody opens does not need.
+    from faultlab_operator.report.templating import environment
+
     assets = _assets()
     page = environment(_OWN).get_template(template)
     text = page.render(values, example=EXAMPLE, style=assets.style, script=assets.script)

@@ -88,8 +88,13 @@ NOT_A_LOADS_NAME: Final = Rule(
 class Model(BaseModel):
     """A piece of a manifest: camelCase on the wire; unknown keys are the API server's to refuse."""
 
+    # Validators are built at their first use: all kinds' together take megabytes, and a lab uses few kinds.
     model_config = ConfigDict(
-        alias_generator=to_camel, populate_by_name=True, extra="ignore", use_enum_values=True
+        alias_generator=to_camel,
+        populate_by_name=True,
+        extra="ignore",
+        use_enum_values=True,
+        defer_build=True,
     )
 
     rules: ClassVar[tuple[Rule, ...]] = ()
@@ -216,7 +221,9 @@ class Metadata(BaseModel):
 class Resource(BaseModel):
     """A whole custom resource: subclasses narrow `spec` and `status`, and say how `kubectl` shows them."""
 
-    model_config = ConfigDict(alias_generator=to_camel, populate_by_name=True, extra="ignore")
+    model_config = ConfigDict(
+        alias_generator=to_camel, populate_by_name=True, extra="ignore", defer_build=True
+    )
 
     kind_name: ClassVar[str]
     plural: ClassVar[str]

@@ -7,7 +7,6 @@ from typing import NamedTuple
 
 from faultlab.contract.facts import facts_of, with_facts
 from faultlab.contract.facts.sharding import CureNotice, GroupLed, Handover, LoadPicture
-from faultlab.sharding.placement.space import Space
 from faultlab_operator.systems.contract import SystemRun
 
 
@@ -86,6 +85,9 @@ class ShardHistory:
 
     @cached_property
     def _writes_by_place(self) -> dict[str, WriteTimes]:
+        # Its table of slots takes 1 MB, and the operator's own process judges nothing.
+        from faultlab.sharding.placement.space import Space
+
         cures = {
             each.cure
             for event, each in with_facts(self._run.events, CureNotice)

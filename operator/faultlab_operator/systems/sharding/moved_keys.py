@@ -7,7 +7,6 @@ from faultlab.contract.facts import facts_of
 from faultlab.contract.facts.sharding import GroupLed, Handover
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent
-from faultlab.sharding.placement.space import SLOTS, Space
 from faultlab_operator.common.formatting import counted, percent
 from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
@@ -53,6 +52,9 @@ def movement(run: SystemRun) -> Movement | None:
     keys = {each.key for each in run.operations if each.key and each.f != "read" and each.outcome == "ok"}
     if not keys or None in before or None in after or count_before == count_after:
         return None
+    # Its table of slots takes 1 MB, and the operator's own process judges nothing.
+    from faultlab.sharding.placement.space import Space
+
     space = Space("slots", partitioning.get("hashFunction") or "crc16")
     slots = [space.slot(key.encode()) for key in keys]
     return Movement(
@@ -78,6 +80,8 @@ def keys_moved(run: SystemRun) -> Measurement:
 
 def _owners(events: Sequence[RunEvent], *, moves: bool) -> list[str | None]:
     """Returns the node of each slot, at first or after all moves. A group of one never changes its node."""
+    from faultlab.sharding.placement.space import SLOTS
+
     groups: list[int | None] = [None] * SLOTS
     nodes: dict[int | None, str | None] = {}
     handovers: list[Handover] = []
