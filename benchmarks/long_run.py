@@ -13,6 +13,7 @@ import argparse
 import json
 import os
 import shutil
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -104,16 +105,37 @@ def measure(*arguments: str) -> dict[str, Any]:
     }
 
 
+def compare(run: Path, rounds: int) -> dict[str, Any]:
+    """Alternates the two commands. A ratio is taken within each round, because a machine's speed drifts."""
+    judged, checked = [], []
+    for _ in range(rounds):
+        judged.append(measure("judge", str(run)))
+        checked.append(measure("check", str(run / HISTORY_FILE), "--model", "mixed"))
+    ratios = {}
+    for unit in ("seconds", "cpuSeconds"):
+        by_round = [judge[unit] / check[unit] for judge, check in zip(judged, checked, strict=True)]
+        ratios[unit] = round(statistics.median(by_round), 2)
+    return {"judge": medians(judged), "check": medians(checked), "judgeToCheck": ratios}
+
+
+def medians(rounds: list[dict[str, Any]]) -> dict[str, Any]:
+    """The exit code is that of the first round that failed."""
+    figures = {name: statistics.median(each[name] for each in rounds) for name in rounds[0]}
+    figures["exitCode"] = next((each["exitCode"] for each in rounds if each["exitCode"]), 0)
+    return figures
+
+
 def main() -> None:
-    """Measures each length once, shortest first."""
+    """Measures each length, shortest first."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--operations", type=int, nargs="+", default=[100_000, 1_000_000, 10_000_000])
+    parser.add_argument("--rounds", type=int, default=1, help="of each command at each length; medians count")
     parser.add_argument("--json", type=file_argument, metavar="FILE")
     arguments = parser.parse_args()
-    if min(arguments.operations) < 1:
-        parser.error("--operations must be positive")
+    if min(*arguments.operations, arguments.rounds) < 1:
+        parser.error("--operations and --rounds must be positive")
     end_descendants_with_me()
 
     runs: list[dict[str, Any]] = []
@@ -122,18 +144,9 @@ def main() -> None:
         simulate = ["run", "raft-leader-partition", "--world", "simulation", "--no-open", "--out", str(short)]
         subprocess.run([FAULTLAB, *simulate], stdout=subprocess.DEVNULL, check=True)
         for operations in sorted(arguments.operations):
-            runs.append(
-                {
-                    "operations": lengthen(short, long, operations),
-                    "historyMb": round((long / HISTORY_FILE).stat().st_size / 1e6),
-                    "judge": measure("judge", str(long)),
-                    "check": measure("check", str(long / HISTORY_FILE), "--model", "mixed"),
-                }
-            )
-            runs[-1]["judgeToCheck"] = {
-                unit: round(runs[-1]["judge"][unit] / runs[-1]["check"][unit], 2)
-                for unit in ("seconds", "cpuSeconds")
-            }
+            count = lengthen(short, long, operations)
+            history_mb = round((long / HISTORY_FILE).stat().st_size / 1e6)
+            runs.append({"operations": count, "historyMb": history_mb, **compare(long, arguments.rounds)})
             print(json.dumps(runs[-1]), flush=True)
     met = all(
         run[command]["exitCode"] == 0
