@@ -36,7 +36,7 @@ DRIVER: Final = Path(__file__).parents[1] / "tests" / "unit" / "operator_http" /
 WATCH: Final = """
 window.painted = {};
 new MutationObserver(() => requestAnimationFrame(() => {
-  const found = / leads in term (\\d+)$/.exec(document.querySelector('.status')?.textContent ?? '');
+  const found = / leads in term (\\d+)/.exec(document.querySelector('.status')?.textContent ?? '');
   if (found) window.painted[found[1]] ??= Date.now();
 })).observe(document.body, {subtree: true, childList: true, characterData: true});
 """
