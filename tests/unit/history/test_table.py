@@ -1,6 +1,7 @@
 """A table on disk behaves like the list of its operations, and workers fail cleanly."""
 
 import os
+import random
 import signal
 import subprocess
 import sys
@@ -38,6 +39,38 @@ def test_a_table_equals_its_list(hidden: slice) -> None:
     assert len(near) < len(listed)
     with pytest.raises(IndexError):
         table[len(listed)]
+
+
+def test_operations_that_arrive_in_any_order_are_read_back_by_time() -> None:
+    everything = pair_events(generate(Workload(900, duration_ns=S), 2))
+    shuffled = random.Random(1).sample(everything, len(everything))
+    assert list(OperationTable(shuffled)) == everything
+
+
+def test_a_table_writes_only_late_operations_twice_and_reads_each_once(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    in_order = [
+        Operation(n, n, "write", f"k{n % 3}", n, None, "info", n * S // 50, None) for n in range(1000)
+    ]
+    written, read = [], []
+    append, read_block = buckets.Buckets.append, buckets.Buckets._read
+
+    def appending(self, bucket, operations):
+        written.extend(operations)
+        return append(self, bucket, operations)
+
+    def reading(self, offset, length):
+        read.append((self, offset))
+        return read_block(self, offset, length)
+
+    monkeypatch.setattr(buckets.Buckets, "append", appending)
+    monkeypatch.setattr(buckets.Buckets, "_read", reading)
+    # The first operation completes last, and so each batch ends just inside the next second.
+    table = OperationTable([*in_order[1:], in_order[0]])
+    assert len(written) == 1000 + 1 + 4 * 49
+    assert list(table) == in_order
+    assert len(read) == len(set(read))
 
 
 def test_a_table_does_not_keep_its_operations_in_memory() -> None:

@@ -20,6 +20,8 @@ from faultlab.history.parallel import parallel_map
 from faultlab.history.progress import report_progress
 
 T = TypeVar("T")
+Extent = tuple[int, int]
+"""The offset and length of a block of operations in the file."""
 
 BATCH = 20_000
 """The number of operations that are sorted into buckets at once."""
@@ -43,18 +45,17 @@ def batches(operations: Iterable[Operation]) -> Iterator[list[Operation]]:
 class Buckets:
     """Append-only. Forked processes may read it at the same time."""
 
-    def __init__(self, *, rarely_read: bool = False) -> None:
-        # Version 2 does not look for shared objects: it writes twice as fast, and reads a third slower.
-        self._marshal_version = 2 if rarely_read else marshal.version
+    def __init__(self) -> None:
         self.sizes: Counter[int] = Counter()
         self._file = tempfile.TemporaryFile(prefix="faultlab-", buffering=0)  # noqa: SIM115
         weakref.finalize(self, self._file.close)
-        self._extents: dict[int, list[tuple[int, int]]] = {}
+        self._extents: dict[int, list[Extent]] = {}
 
-    def append(self, bucket: int, operations: Sequence[Operation]) -> None:
+    def append(self, bucket: int, operations: Sequence[Operation]) -> Extent:
         """Raises OSError if the disk is full."""
-        data = marshal.dumps(list(map(astuple, operations)), self._marshal_version)
-        self._extents.setdefault(bucket, []).append((self._file.seek(0, os.SEEK_END), len(data)))
+        data = marshal.dumps(list(map(astuple, operations)))
+        extent = self._file.seek(0, os.SEEK_END), len(data)
+        self._extents.setdefault(bucket, []).append(extent)
         self.sizes[bucket] += len(operations)
         try:
             while data:
@@ -62,6 +63,7 @@ class Buckets:
         except OSError as error:
             where = f"in {tempfile.gettempdir()}, where long histories are sorted; set TMPDIR"
             raise OSError(error.errno, f"{error.strerror} {where}") from error
+        return extent
 
     def load(self, bucket: int) -> list[Operation]:
         """The bucket's operations in the order of their invocations."""
@@ -69,7 +71,11 @@ class Buckets:
 
     def stream(self, bucket: int) -> Iterator[Operation]:
         """The bucket's operations in the order in which they were added, without loading all of them."""
-        return chain.from_iterable(starmap(self._read, self._extents[bucket]))
+        return self.read(self._extents[bucket])
+
+    def read(self, extents: Iterable[Extent]) -> Iterator[Operation]:
+        """The operations in these blocks, whatever their buckets."""
+        return chain.from_iterable(starmap(self._read, extents))
 
     def __iter__(self) -> Iterator[Operation]:
         return chain.from_iterable(map(self.stream, self._extents))
@@ -97,8 +103,8 @@ class Groups(Buckets):
         for batch in batches(operations):
             self.add(batch)
 
-    def add(self, batch: Sequence[Operation]) -> None:
-        """Raises OSError if the disk is full."""
+    def add(self, batch: Sequence[Operation]) -> list[Extent]:
+        """Returns where the batch was written. Raises OSError if the disk is full."""
         split: defaultdict[int, list[Operation]] = defaultdict(list)
         bucket_of = self.bucket_of
         for group, operation in zip(map(self._by, batch), batch, strict=True):
@@ -106,8 +112,7 @@ class Groups(Buckets):
                 bucket_of[group] = len(bucket_of) % MAX_GROUP_BUCKETS
             split[bucket_of[group]].append(operation)
         self.uncertain |= not {operation.widened for operation in batch} <= {(0, 0)}
-        for bucket, operations in split.items():
-            self.append(bucket, operations)
+        return [self.append(bucket, operations) for bucket, operations in split.items()]
 
     def workers(self, cores: int) -> int:
         """How many of the largest buckets fit in memory at once; between 1 and `cores`."""

@@ -14,16 +14,16 @@ from operator import attrgetter
 from pathlib import Path
 from typing import Any, TypeVar, cast, overload
 
-from faultlab.history.buckets import Buckets, Groups, batches
+from faultlab.history.buckets import Groups, batches
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import NEMESIS, Operation, stream_operations
 from faultlab.history.parallel import usable_cores
 from faultlab.history.progress import report_progress
 from faultlab.history.reading import read_events
+from faultlab.history.time_index import SLOT_NS, TimeIndex
 
 T = TypeVar("T")
 
-_SLOT_NS = 1_000_000_000
 _START = attrgetter("start")
 
 
@@ -36,7 +36,7 @@ class OperationList(list[Operation]):
 
 
 class OperationTable(Sequence[Operation]):
-    """Stores each operation twice: by the second in which it started, and by key."""
+    """Stores the operations by key, with an index by the second in which they started."""
 
     def __init__(
         self, operations: Iterable[Operation], on_batch: Callable[[list[Operation]], None] | None = None
@@ -46,21 +46,11 @@ class OperationTable(Sequence[Operation]):
         self.hidden: frozenset[int] = frozenset()
         """The indexes of operations that are stored, but not part of the sequence."""
         self.summaries: dict[object, Any] = {}
-        self._timed = Buckets(rarely_read=True)
-        self._spans: dict[int, tuple[int, int]] = {}
-        """For each slot, bounds on when its operations were due and when they completed."""
+        self._timed = TimeIndex(self.keyed)
         for batch in batches(operations):
             if on_batch is not None:
                 on_batch(batch)
-            self.keyed.add(batch)
-            slots: defaultdict[int, list[Operation]] = defaultdict(list)
-            for operation in batch:
-                slots[operation.start // _SLOT_NS].append(operation)
-            for slot, own in slots.items():
-                self._timed.append(slot, own)
-                first, last = self._spans.get(slot, (slot * _SLOT_NS, (slot + 1) * _SLOT_NS))
-                first = min([first, *[op.intended for op in own if op.intended is not None]])
-                self._spans[slot] = first, max(last, *[op.end or op.given_up or 0 for op in own])
+            self._timed.add(batch, self.keyed.add(batch))
         self._sizes = dict(sorted(self._timed.sizes.items()))
 
     def without(self, operations: Sequence[Operation]) -> "OperationTable":
@@ -69,7 +59,7 @@ class OperationTable(Sequence[Operation]):
         view.hidden = self.hidden | {operation.index for operation in operations}
         view.summaries, view._sizes = {}, dict(self._sizes)
         for operation in operations:
-            view._sizes[operation.start // _SLOT_NS] -= 1
+            view._sizes[operation.start // SLOT_NS] -= 1
         return view
 
     def visible(self, operations: list[Operation]) -> list[Operation]:
@@ -79,7 +69,7 @@ class OperationTable(Sequence[Operation]):
 
     def slots(self, start_ns: int, end_ns: int) -> Iterator[list[Operation]]:
         """The slots in which an operation may have been due or open between these times."""
-        spans = self._spans
+        spans = self._timed.spans
         return self._load([s for s in self._sizes if spans[s][0] <= end_ns and spans[s][1] >= start_ns])
 
     def _load(self, slots: Iterable[int]) -> Iterator[list[Operation]]:
