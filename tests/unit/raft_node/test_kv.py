@@ -34,6 +34,19 @@ def member() -> Member:
     return Member()
 
 
+def test_a_consumed_state_has_the_same_bytes_and_lets_go_of_its_values(member: Member) -> None:
+    values = {f"k{number}".encode(): bytes([number]) * 100_000 for number in range(9)}
+    for key, value in values.items():
+        member.run("SET", key, value)
+    member.run("RPUSH", "list", "a", "b")
+    expected, frozen = list(member.store.freeze().chunks()), member.store.freeze()
+    chunks = frozen.chunks(consume=True)
+    first = [next(chunks), next(chunks)]
+    assert [key for key, value in frozen.data.items() if not value] == [b"k0", b"k1", b"k2"]
+    assert [*first, *chunks] == expected
+    assert {key: member.run("GET", key) for key in values} == values
+
+
 def test_set_and_its_options_do_as_in_redis(member: Member) -> None:
     assert member.run("SET", "k", "1", "XX") is None
     assert member.run("GET", "k") is None

@@ -212,7 +212,7 @@ class Raft:
 
     def evict(self, kept_bytes: int) -> None:
         """Frees the memory of applied entries beyond the last `kept_bytes`; a leader keeps what any follower
-        lacks. The host must take a snapshot whenever `needs_snapshot`, and not call this meanwhile."""
+        lacks. The host must take a snapshot whenever `needs_snapshot`."""
         leadership = self._roles.leadership
         self._log.evict(kept_bytes, self.last_index if leadership is None else leadership.matched_by_all)
 

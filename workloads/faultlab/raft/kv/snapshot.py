@@ -30,7 +30,7 @@ import msgspec
 from faultlab import __version__
 from faultlab.raft.errors import BadState, NewerVersion
 from faultlab.raft.kv.data.collection import Collection, fits_kind, size_of_item
-from faultlab.raft.kv.data.keyspace import Data, ListValue
+from faultlab.raft.kv.data.keyspace import Data, ListValue, Value
 from faultlab.raft.kv.data.lists import size_of
 from faultlab.raft.kv.data.table import LOG_VERSION
 from faultlab.raft.kv.log_digest import DigestState
@@ -73,14 +73,18 @@ class FrozenStore(msgspec.Struct, frozen=True):
     record: bytes = b""
     """Additional state of a specialised store, if any."""
 
-    def chunks(self) -> Iterator[bytes]:
-        """Its bytes, in pieces of about SLICE_BYTES; each is made when it is asked for."""
+    def chunks(self, *, consume: bool = False) -> Iterator[bytes]:
+        """Its bytes, in pieces of about SLICE_BYTES; each is made when it is asked for.
+
+        `consume` drops each value from `data` once it is encoded, which frees those that the store has
+        replaced meanwhile. Such a state can be read only once.
+        """
         position = [self.applied_index, self.applied_term, self.digest, self.log_time_ms]
         if self.log_version == 1:
             yield MAGIC + _frame([_HEAD, _FIRST_VERSION, *position])
         else:
             yield MAGIC + _frame([_HEAD, VERSION, *position, self.log_version])
-        yield from map(_frame, _value_frames(self.data))
+        yield from map(_frame, _value_frames(_consuming(self.data) if consume else self.data.items()))
         yield from map(_frame, _session_frames(self.sessions))
         yield from map(_frame, _numbered_frames(_DEADLINES, ((k, (at,)) for k, at in self.expires.items())))
         yield from map(_frame, _numbered_frames(_WATCHED, self.watched.items()))
@@ -134,10 +138,16 @@ def _frame(content: list[Any]) -> bytes:
     return _LENGTH.pack(len(body)) + body
 
 
-def _value_frames(data: Data) -> Iterator[list[Any]]:
+def _consuming(data: Data) -> Iterator[tuple[bytes, Value]]:
+    for key, value in data.items():
+        data[key] = b""  # A dict's keys cannot be removed during iteration.
+        yield key, value
+
+
+def _value_frames(items: Iterable[tuple[bytes, Value]]) -> Iterator[list[Any]]:
     frame: list[Any] = [_VALUES]
     size = 0
-    for key, value in data.items():
+    for key, value in items:
         if type(value) is bytes:
             frame += (key, value)
             size += len(key) + len(value) + _ITEM_OVERHEAD_BYTES

@@ -51,6 +51,8 @@ class _Taking(msgspec.Struct):
     """One snapshot that is being written."""
 
     meta: SnapshotMeta
+    keep_after: int
+    """The log may then be compacted up to here."""
     slices: Iterator[bytes]
     writer: SnapshotWriter
     started_s: float
@@ -123,8 +125,8 @@ class Snapshotting:
         return grown >= _PATIENCE * self._limit_bytes or not self._core.restoring_follower or self.log_is_full
 
     def evict(self) -> None:
-        """Frees the memory of old entries, except while a snapshot is under way that they must continue."""
-        if self._taking is None and self._loading is None:
+        """Frees the memory of old entries, except while a leader's snapshot is being loaded."""
+        if self._loading is None:
             self._core.evict(_IN_MEMORY_BYTES)
 
     def take(self) -> None:
@@ -133,7 +135,9 @@ class Snapshotting:
         index = frozen.applied_index
         meta = SnapshotMeta(index, frozen.applied_term, self._core.configuration_at(index))
         writer = self._storage.open_snapshot_writer()
-        self._taking = taking = _Taking(meta, frozen.chunks(), writer, self._scheduler.time())
+        keep_after = self._core.tail_before(index, _KEPT_FRACTION)  # Later these entries may be evicted.
+        slices = frozen.chunks(consume=True)
+        self._taking = taking = _Taking(meta, keep_after, slices, writer, self._scheduler.time())
 
         def write() -> None:
             part = next(taking.slices, None)
@@ -157,9 +161,8 @@ class Snapshotting:
         if taking.meta.index <= self._core.snapshot.index:
             return  # the core has one of a leader, and `install` comes next
         self._taking = None
-        keep_after = self._core.tail_before(taking.meta.index, _KEPT_FRACTION)
-        self._core.compact(taking.meta, keep_after)
-        self._storage.compact(taking.meta, keep_after, self._disk, _nothing)
+        self._core.compact(taking.meta, taking.keep_after)
+        self._storage.compact(taking.meta, taking.keep_after, self._disk, _nothing)
         self.taken += 1
         self._on_taken(taking.meta, self._scheduler.time() - taking.started_s)
 
