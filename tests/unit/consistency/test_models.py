@@ -87,6 +87,30 @@ def test_no_model_allows(history: str, anomaly: str) -> None:
     assert {check_events(parse(history), model).anomaly for model in ORDERED} == {anomaly}
 
 
+@pytest.mark.parametrize("empty", ["", []])
+@pytest.mark.parametrize(
+    ("f", "value", "anomaly"),
+    [
+        ("write", "same", "aborted read"),
+        ("write", 1, "thin-air read"),
+        ("append", "1,", None),
+        ("delete", None, None),
+    ],
+)
+def test_after_a_failed_write_only_a_list_may_be_read_as_empty(empty, f, value, anomaly) -> None:
+    value = empty if value == "same" else value
+    events = [
+        Event(0, "invoke", f, "x", value, 0),
+        Event(0, "fail", f, "x", value, 1),
+        Event(0, "invoke", "read", "x", None, 2),
+        Event(0, "ok", "read", "x", empty, 3),
+    ]
+    answers = [check_events(events, model) for model in ORDERED]
+    assert {(each.result, each.anomaly or None) for each in answers} == {
+        ("invalid" if anomaly else "valid", anomaly)
+    }
+
+
 def test_a_write_cycle_says_why_an_append_that_nobody_read_came_later() -> None:
     found = check_events(parse("aL1+aM1 | aL2+aM2 | rL12 | rM2"), "readCommitted")
     assert found.anomaly == "write cycle"

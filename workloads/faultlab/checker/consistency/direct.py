@@ -44,6 +44,8 @@ def prove_sequential(operations: Sequence[Operation], budget: Budget) -> int | N
         accesses = key.accesses()
         if key.functions == {"append"}:
             proven = _prove_list(accesses)
+        elif not key.functions and all(need in (None, "", []) for _, _, need, _ in accesses):
+            proven = len(accesses)  # It may be a list that nobody appended to.
         elif key.functions <= {"w"}:
             proven = _prove_register(accesses)
         else:
@@ -91,7 +93,12 @@ class _ByKey:
         self._index = operation.index
         own = steps(operation)
         self.graph_bytes += len(own) * BYTES_PER_STEP
-        if not own or operation.outcome == "fail":
+        if operation.outcome == "fail":
+            for f, name, value in own:
+                if f == "w" and value is not None:
+                    self.keys[name].functions.add(f)  # It shows that the key is a register.
+            return True
+        if not own:
             return True
         start, end, session = 2 * operation.index, inf, session_of(operation)
         before = self._acknowledged.get(session)
@@ -121,8 +128,6 @@ def _prove_register(accesses: list[_Access]) -> int | None:
     frozen = [
         (start, end, need if need is NO_VALUE else freeze(need), make) for start, end, need, make in accesses
     ]
-    if all(make is NO_VALUE and need in (None, "", []) for _, _, need, make in accesses):
-        return len(accesses)  # It may be a list that nobody appended to.
     if not zones_have_order(frozen):
         return None
     unobserved = {make: need for _, end, need, make in frozen if end == inf}

@@ -108,6 +108,8 @@ class History:
         self.doubt = ""
         """Why some reads were left out. A violation among the rest is still proof."""
         self._failed: dict[tuple[str, Hashable], Operation] = {}
+        self._failed_registers: set[str] = set()
+        """The keys that a failed write shows to be registers. A delete does not: lists have it too."""
         self._lists: dict[tuple[Key, Hashable], tuple[tuple[int, ...], int]] = {}
         self._separators: dict[Key, str | int] = {}
         pending: dict[Node, list[Step]] = {}
@@ -123,6 +125,7 @@ class History:
             self.transactional |= not whole and is_transaction(operation)
             if operation.outcome == "fail":
                 self._failed.update({(key, freeze(value)): operation for f, key, value in own if f != "r"})
+                self._failed_registers.update(key for f, key, value in own if f == "w" and value is not None)
             elif own:
                 pending[self._add(operation, own)] = own
         self.width = 0
@@ -215,9 +218,10 @@ class History:
                 self.doubt = self.doubt or str(doubt)
 
     def _read_register(self, node: Node, key: Key, value: Any) -> Read:
-        if (value is None and None not in key.numbers) or (not key.writers and value in ("", [])):
+        may_be_list = not key.writers and key.name not in self._failed_registers
+        if (value is None and None not in key.numbers) or (may_be_list and value in ("", [])):
             return Read(node, key, ())
-        if not key.writers and isinstance(value, list) and (key.name, freeze(value)) not in self._failed:
+        if may_be_list and isinstance(value, list) and (key.name, freeze(value)) not in self._failed:
             value = value[0]  # a list to which no append took effect
         number = self._writer(node, key, freeze(value))
         if key.values[number][-1] != freeze(value):
