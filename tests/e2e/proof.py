@@ -9,6 +9,7 @@ from recount import discrepancies
 
 from faultlab.history.operations import pair_events
 from faultlab.history.reading import read_events
+from faultlab_operator.runs.record import read_record
 
 
 def passes(lab: Lab, scenario: Path, folder: Path) -> dict[str, Any]:
@@ -19,6 +20,7 @@ def passes(lab: Lab, scenario: Path, folder: Path) -> dict[str, Any]:
     for fault in verdict["faults"]:
         assert all(fault[proof] for proof in ("injectedAt", "observedAt", "healedAt", "healVerifiedAt"))
     _assert_history_is_well_formed(out / "history.ndjson", verdict["operations"])
+    assert read_record(out).history_bytes == (out / "history.ndjson").stat().st_size
     _assert_self_contained(out / "report.html")
     assert_story_is_true(out, verdict)
     status = lab.status_of("scenario", scenario.stem)

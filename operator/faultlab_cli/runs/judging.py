@@ -13,6 +13,7 @@ from faultlab_cli.terminal.documents import Output, show
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.runs.errors import ScenarioError
 from faultlab_operator.runs.limits import check_timeout_s
+from faultlab_operator.runs.record import VERDICT_FILE
 
 
 def judge_folder(folder: Path, time_limit_s: float | None, output: Output) -> int:
@@ -23,7 +24,8 @@ def judge_folder(folder: Path, time_limit_s: float | None, output: Output) -> in
         with showing_progress(errors.print):
             verdict = judge_directory(folder, limit_s)
     except ScenarioError as error:
-        raise CliError(str(error)) from error
+        stale = f"\n{VERDICT_FILE} is still the earlier verdict" if (folder / VERDICT_FILE).exists() else ""
+        raise CliError(f"{error}{stale}") from error
     except OSError as error:
         raise CliError(f"{error.filename or folder}: {error.strerror or error}") from error
     if output is Output.table:

@@ -25,7 +25,7 @@ from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.loads.pod import load_config, load_pod_name
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.runs.errors import ScenarioError
-from faultlab_operator.runs.record import HISTORY_FILE, write_record
+from faultlab_operator.runs.record import HISTORY_FILE, history_bytes, write_record
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.manifests import (
     fault_manifest,
@@ -203,7 +203,9 @@ class SimulatedWorld:
                 self._system.name: f"raft {__version__}",
             },
         )
-        write_record(self.directory, record)
+        write_record(
+            self.directory, msgspec.structs.replace(record, history_bytes=history_bytes(self.directory))
+        )
 
     def _record_events(self) -> None:
         for process in self.sim.processes():

@@ -5,6 +5,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from faultlab.contract.run import RunEvent
 from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
@@ -21,7 +23,7 @@ from faultlab_operator.judge.lost_writes import Covered, Kept, Moment, Staleness
 from faultlab_operator.judge.validity import history_ns
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import is_long
-from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, read_record, read_run_events
+from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, history_bytes, read_record, read_run_events
 from faultlab_operator.systems import SYSTEMS
 
 LAG_NS = 2 * NS_PER_S
@@ -124,7 +126,7 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
 
     `long_history` is read in place of the file if that is long, so that the caller sees its events too.
     """
-    record = read_record(directory)
+    record = _noting_truncation(read_record(directory), history_bytes(directory))
     path = directory / HISTORY_FILE
     events = _until_done(read_run_events(directory))
     try:
@@ -135,6 +137,15 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
     except HistoryError as error:
         raise RecordError(str(error)) from error
     return RecordedRun(record, history, paired(history), events)
+
+
+def _noting_truncation(record: RunRecord, size: int) -> RunRecord:
+    """A copy that was cut at the end of a line is well formed, but lacks the reads that would show a loss."""
+    if size >= record.history_bytes:
+        return record
+    found = f"has only {size:,}" if size else "is missing or empty"
+    reason = f"the run recorded {record.history_bytes:,} bytes of history, but {HISTORY_FILE} {found}"
+    return replace(record, history_complete=False, reasons=(*record.reasons, reason))
 
 
 def _stored(path: Path, events: Iterable[Event] | None) -> StoredHistory:

@@ -126,7 +126,11 @@ def invalidity_reasons(
     if missing > 0 and ended is not None and not record.faults:
         reasons.append(f"nothing was broken before {ended.message}")
     elif missing > 0 and ended is None:
-        reasons.append(f"{missing} of the timeline's faults never started")
+        reasons.append(
+            f"{missing} of the timeline's faults never started"
+            if record.spec.get("timeline")
+            else "the nemesis started no fault"
+        )
     return list(dict.fromkeys(reasons))
 
 

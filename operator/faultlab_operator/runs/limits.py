@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab_operator.resources.duration import Duration
-from faultlab_operator.runs.record import HISTORY_FILE
+from faultlab_operator.runs.record import history_bytes
 
 BYTES_PER_OPERATION: Final = 300
 """Both lines of an operation on a register. Reads of lists are longer."""
@@ -24,8 +24,7 @@ def check_timeout_s(spec: Mapping[str, Any], directory: Path) -> float:
     """The time for judging the run in `directory`: the spec's `checkTimeout`, or by the history's size."""
     if spec.get("checkTimeout"):
         return Duration(spec["checkTimeout"]).seconds
-    history = directory / HISTORY_FILE
-    return MIN_CHECK_TIMEOUT_S + CHECK_S_PER_MIB * (history.stat().st_size >> 20 if history.exists() else 0)
+    return MIN_CHECK_TIMEOUT_S + CHECK_S_PER_MIB * (history_bytes(directory) >> 20)
 
 
 def transfer_timeout_s(operations: int) -> float:

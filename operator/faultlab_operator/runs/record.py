@@ -112,6 +112,8 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel"):
     """The containers of the user's own pods that the faults left unready at the end."""
     corrupted: tuple[str, ...] = ()
     """The pods whose files a fault corrupted."""
+    history_bytes: int = 0
+    """The size of the history as it was collected; 0 before that, and in records of earlier releases."""
 
     @property
     def kinds_of_systems(self) -> dict[str, str]:
@@ -202,6 +204,12 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel"):
 def write_record(directory: Path, record: RunRecord) -> None:
     """Writes `run.json`, whole or not at all."""
     replace_file(directory / RUN_FILE, msgspec.json.format(msgspec.json.encode(record), indent=2))
+
+
+def history_bytes(directory: Path) -> int:
+    """The size of the run's history; 0 if it has none."""
+    history = directory / HISTORY_FILE
+    return history.stat().st_size if history.exists() else 0
 
 
 def _hint(directory: Path) -> str:

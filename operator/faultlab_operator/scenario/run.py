@@ -24,6 +24,7 @@ from faultlab_operator.runs.record import (
     RUN_FILE,
     VERDICT_FILE,
     MachineCpu,
+    history_bytes,
     read_record,
     write_record,
 )
@@ -223,6 +224,7 @@ class OngoingRun:
             crashes=crashes([pod for pod in self._pods(scenario) if pod["metadata"]["name"] in members]),
             unready=self.unready(progress, faults),
             corrupted=corrupted_pods(faults),
+            history_bytes=history_bytes(self.directory),
         )
         write_record(self.directory, record)
 

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -13,9 +14,12 @@ from rich.console import Console
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import main
+from faultlab_cli.runs.judging import judge_folder
 from faultlab_cli.runs.run import load_scenario
 from faultlab_cli.simulated.run import simulate_scenario
 from faultlab_cli.simulated.world import SimulatedWorld
+from faultlab_cli.terminal.documents import Output
+from faultlab_operator.judge_run import judge_directory
 
 SCENARIO = """
 apiVersion: faultlab.dev/v1alpha1
@@ -277,3 +281,21 @@ def test_a_network_fault_acts_on_whole_messages(tmp_path: Path) -> None:
 def test_resets_cannot_be_simulated(tmp_path: Path) -> None:
     with pytest.raises(CliError, match="does not support reset"):
         _simulate(_with_network_fault(tmp_path, "reset: {}"), tmp_path / "out")
+
+
+@pytest.mark.parametrize(("kept", "said"), [(slice(-2), "has only"), (slice(0), "is missing or empty")])
+def test_a_copy_with_a_truncated_history_does_not_pass(simulated, tmp_path, kept, said) -> None:
+    copy = shutil.copytree(simulated, tmp_path / "copy")
+    assert judge_directory(copy).verdict == "Pass"
+    history = copy / "history.ndjson"
+    history.write_bytes(b"".join(history.read_bytes().splitlines(keepends=True)[kept]))
+    verdict = judge_directory(copy)
+    assert verdict.verdict == "Inconclusive"
+    assert f"history.ndjson {said}" in verdict.reasons[0]
+
+
+def test_an_unreadable_history_is_said_to_leave_the_earlier_verdict(simulated, tmp_path) -> None:
+    copy = shutil.copytree(simulated, tmp_path / "copy")
+    (copy / "history.ndjson").write_text('{"process"\n')
+    with pytest.raises(CliError, match=r"verdict\.json is still the earlier verdict"):
+        judge_folder(copy, None, Output.json)

@@ -67,6 +67,7 @@ async def test_a_run_with_no_fault_left_is_inconclusive(
     status = await run_nemesis(Lab(tmp_path), monkeypatch, "slowDisk", "fullDisk")
     assert (status["verdict"], status.get("faults") or []) == ("Inconclusive", [])
     assert status["reasons"][0] == f"no fault is left to draw: {SAID}"
+    assert "the nemesis started no fault" in status["reasons"]
 
 
 def test_the_other_faults_and_all_times_stay_as_the_seed_has_them() -> None:
