@@ -3,6 +3,7 @@
 import gzip
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
@@ -67,15 +68,16 @@ def events_saving_ticks(
 ) -> Iterator[Event]:
     """Yields a history's events. Once all are read, `cached_ticks` need not read them again."""
     source, ticker = _source(path, since_ms, load, system), _Ticker(since_ms, load, system, requests)
-    found: list[Tick | Holds] = []
-    batch: list[Event] = []
-    for event in read_events(path):
-        yield event
-        batch.append(event)
-        if len(batch) == _BATCH:
+
+    def batches() -> Iterator[list[Event]]:
+        found: list[Tick | Holds] = []
+        events = iter(read_events(path))
+        while batch := list(islice(events, _BATCH)):
+            yield batch
             found += ticker.advance(batch)
-            batch.clear()
-    _save(path.with_name(CACHE_FILE), _Cache(source, [*found, *ticker.advance(batch), *ticker.finish()]))
+        _save(path.with_name(CACHE_FILE), _Cache(source, [*found, *ticker.finish()]))
+
+    return chain.from_iterable(batches())
 
 
 def _source(path: Path, since_ms: int, load: str, system: str | None) -> str:

@@ -9,7 +9,7 @@ import functools
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import accumulate, chain
+from itertools import accumulate, chain, islice
 from operator import attrgetter
 from pathlib import Path
 from typing import Any, TypeVar, cast, overload
@@ -25,6 +25,8 @@ from faultlab.history.time_index import SLOT_NS, TimeIndex
 T = TypeVar("T")
 
 _START = attrgetter("start")
+_SHOWN_AT_ONCE = 250
+"""Few enough operations to be still in the processor's cache."""
 
 
 class OperationList(list[Operation]):
@@ -47,9 +49,9 @@ class OperationTable(Sequence[Operation]):
         """The indexes of operations that are stored, but not part of the sequence."""
         self.summaries: dict[object, Any] = {}
         self._timed = TimeIndex(self.keyed)
+        if on_batch is not None:
+            operations = chain.from_iterable(_shown_in_parts(iter(operations), on_batch))
         for batch in batches(operations):
-            if on_batch is not None:
-                on_batch(batch)
             self._timed.add(batch, self.keyed.add(batch))
         self._sizes = dict(sorted(self._timed.sizes.items()))
 
@@ -100,6 +102,14 @@ class OperationTable(Sequence[Operation]):
 
         positions = range(len(self))
         return list(map(at, positions[index])) if isinstance(index, slice) else at(positions[index])
+
+
+def _shown_in_parts(
+    operations: Iterator[Operation], show: Callable[[list[Operation]], None]
+) -> Iterator[list[Operation]]:
+    while part := list(islice(operations, _SHOWN_AT_ONCE)):
+        show(part)
+        yield part
 
 
 class StoredHistory:

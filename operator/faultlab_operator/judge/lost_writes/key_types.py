@@ -13,6 +13,7 @@ import math
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from operator import attrgetter
 from typing import Final, NamedTuple, Protocol
 
 import msgspec
@@ -99,8 +100,12 @@ def end_of(operation: Operation) -> float:
     return math.inf if operation.end is None else operation.end
 
 
+_ANSWERED_AT: Final = attrgetter("end")
+"""`end_of` for an acknowledged write, without a call into Python."""
+
+
 def _in_order(writes: Iterable[Operation]) -> list[Operation]:
-    return sorted((write for write in writes if write.outcome == "ok"), key=end_of)
+    return sorted([write for write in writes if write.outcome == "ok"], key=_ANSWERED_AT)
 
 
 class _Cumulative:
@@ -122,7 +127,7 @@ class _Register:
 
     def __init__(self, writes: Sequence[Operation]) -> None:
         self.acknowledged = _in_order(writes)
-        self._ends = [end_of(write) for write in self.acknowledged]
+        self._ends = list(map(_ANSWERED_AT, self.acknowledged))
         self._over: dict[Hashable, float] = {None: -math.inf}
         """By value: when every write of it was over."""
         self._over.update(zip(map(_written, self.acknowledged), self._ends, strict=True))
@@ -186,7 +191,7 @@ class _List(_Cumulative):
     def __init__(self, writes: Sequence[Operation]) -> None:
         distinguishable = all(str(write.value).find(",") == len(str(write.value)) - 1 for write in writes)
         self.acknowledged = _in_order(writes if distinguishable else ())
-        self._ends = [end_of(write) for write in self.acknowledged]
+        self._ends = list(map(_ANSWERED_AT, self.acknowledged))
         self._values = [str(write.value).removesuffix(",") for write in self.acknowledged]
 
     def newer(self, read: Operation) -> Operation | None:
@@ -215,7 +220,7 @@ class _Counter(_Cumulative):
 
     def __init__(self, writes: Sequence[Operation]) -> None:
         self.acknowledged = _in_order(writes)
-        self._ends = [end_of(write) for write in self.acknowledged]
+        self._ends = list(map(_ANSWERED_AT, self.acknowledged))
         self._possible = len(writes)
 
     def never_seen_again(self, reads: Sequence[Operation]) -> list[StaleRead]:
