@@ -21,6 +21,7 @@ def passes(lab: Lab, scenario: Path, folder: Path) -> dict[str, Any]:
         assert all(fault[proof] for proof in ("injectedAt", "observedAt", "healedAt", "healVerifiedAt"))
     _assert_history_is_well_formed(out / "history.ndjson", verdict["operations"])
     assert read_record(out).history_bytes == (out / "history.ndjson").stat().st_size
+    assert 0 < read_record(out).event_count <= len((out / "events.ndjson").read_bytes().splitlines())
     _assert_self_contained(out / "report.html")
     assert_story_is_true(out, verdict)
     status = lab.status_of("scenario", scenario.stem)

@@ -203,9 +203,10 @@ class SimulatedWorld:
                 self._system.name: f"raft {__version__}",
             },
         )
-        write_record(
-            self.directory, msgspec.structs.replace(record, history_bytes=history_bytes(self.directory))
+        record = msgspec.structs.replace(
+            record, history_bytes=history_bytes(self.directory), event_count=self.recorder.written
         )
+        write_record(self.directory, record)
 
     def _record_events(self) -> None:
         for process in self.sim.processes():

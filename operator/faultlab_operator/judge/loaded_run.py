@@ -23,7 +23,14 @@ from faultlab_operator.judge.lost_writes import Covered, Kept, Moment, Staleness
 from faultlab_operator.judge.validity import history_ns
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import is_long
-from faultlab_operator.runs.record import HISTORY_FILE, RunRecord, history_bytes, read_record, read_run_events
+from faultlab_operator.runs.record import (
+    EVENTS_FILE,
+    HISTORY_FILE,
+    RunRecord,
+    history_bytes,
+    read_record,
+    read_run_events,
+)
 from faultlab_operator.systems import SYSTEMS
 
 LAG_NS = 2 * NS_PER_S
@@ -126,9 +133,9 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
 
     `long_history` is read in place of the file if that is long, so that the caller sees its events too.
     """
-    record = _noting_truncation(read_record(directory), history_bytes(directory))
-    path = directory / HISTORY_FILE
-    events = _until_done(read_run_events(directory))
+    record, events = read_record(directory), read_run_events(directory)
+    record = _noting_truncation(record, history_bytes(directory), len(events))
+    path, events = directory / HISTORY_FILE, _until_done(events)
     try:
         if is_long(path):
             stored = _stored(path, long_history)
@@ -139,13 +146,16 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
     return RecordedRun(record, history, paired(history), events)
 
 
-def _noting_truncation(record: RunRecord, size: int) -> RunRecord:
-    """A copy that was cut at the end of a line is well formed, but lacks the reads that would show a loss."""
-    if size >= record.history_bytes:
-        return record
-    found = f"has only {size:,}" if size else "is missing or empty"
-    reason = f"the run recorded {record.history_bytes:,} bytes of history, but {HISTORY_FILE} {found}"
-    return replace(record, history_complete=False, reasons=(*record.reasons, reason))
+def _noting_truncation(record: RunRecord, size: int, event_count: int) -> RunRecord:
+    """A file that was cut at the end of a line is well formed, but may lack what decides the verdict."""
+    if size < record.history_bytes:
+        found = f"has only {size:,}" if size else "is missing or empty"
+        reason = f"the run recorded {record.history_bytes:,} bytes of history, but {HISTORY_FILE} {found}"
+        record = replace(record, history_complete=False, reasons=(*record.reasons, reason))
+    if event_count < record.event_count:
+        reason = f"the run recorded {record.event_count:,} events, but {EVENTS_FILE} has only {event_count:,}"
+        record = replace(record, reasons=(*record.reasons, reason))
+    return record
 
 
 def _stored(path: Path, events: Iterable[Event] | None) -> StoredHistory:

@@ -114,6 +114,8 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel"):
     """The pods whose files a fault corrupted."""
     history_bytes: int = 0
     """The size of the history as it was collected; 0 before that, and in records of earlier releases."""
+    event_count: int = 0
+    """The number of events when this record was written; more may follow. 0 for earlier releases."""
 
     @property
     def kinds_of_systems(self) -> dict[str, str]:

@@ -55,6 +55,8 @@ class Recorder:
         self._added = {(event.source, event.type, event.subject) for event in known}
         self._next = max((event.id for event in known), default=0) + 1
         self._checkpoints = sum(event.digest is not None for event in known)
+        self.written = len(known)
+        """The number of events in the file."""
         self.dropped = 0
         self.load_start_ns: int | None = None
         """Wall time of the history's 0, once it is known: events from then on carry their place on it."""
@@ -98,6 +100,7 @@ class Recorder:
         except OSError as error:
             self._give_up(error)
             return None
+        self.written += 1
         return event
 
     def add_once(

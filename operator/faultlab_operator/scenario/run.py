@@ -225,6 +225,7 @@ class OngoingRun:
             unready=self.unready(progress, faults),
             corrupted=corrupted_pods(faults),
             history_bytes=history_bytes(self.directory),
+            event_count=self.recorder.written,
         )
         write_record(self.directory, record)
 

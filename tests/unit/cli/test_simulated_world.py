@@ -299,3 +299,14 @@ def test_an_unreadable_history_is_said_to_leave_the_earlier_verdict(simulated, t
     (copy / "history.ndjson").write_text('{"process"\n')
     with pytest.raises(CliError, match=r"verdict\.json is still the earlier verdict"):
         judge_folder(copy, None, Output.json)
+
+
+@pytest.mark.parametrize("share", [0.9, 0.4])
+def test_a_copy_with_truncated_events_neither_passes_nor_fails(simulated, tmp_path, share) -> None:
+    copy = shutil.copytree(simulated, tmp_path / "copy")
+    lines = (copy / "events.ndjson").read_bytes().splitlines(keepends=True)
+    kept = int(len(lines) * share)
+    (copy / "events.ndjson").write_bytes(b"".join(lines[:kept]))
+    verdict = judge_directory(copy)
+    assert verdict.verdict == "Inconclusive"
+    assert f"events.ndjson has only {kept}" in verdict.reasons[0]
