@@ -56,16 +56,16 @@ parity: install ## Compare the embedded API with a kube-apiserver, where this ma
 	$(BIN)/pytest -m parity tests/parity
 
 parity-record: install ## Record a kube-apiserver's answers, which the unit tests play back
-	PYTHONPATH=tests $(BIN)/python -m parity.recording
+	$(BIN)/python -m tests.parity.recording
 
 parity-record-kubelet: install ## Record how kind's kubelet reports pods, which the embedded node is held to
-	PYTHONPATH=tests $(BIN)/python -m parity.kubelet kind-$(KIND_CLUSTER)
+	$(BIN)/python -m tests.parity.kubelet kind-$(KIND_CLUSTER)
 
 e2e: images ## Only the tests that run the embedded world: two at a time, as they mostly wait, each in its own world
 	$(BIN)/pytest -n 2 --dist loadfile -m "e2e and not soak and not extended" tests/e2e
 
 extended: images parity ## What CI runs beside `make test`: tests on a real kube-apiserver, and slow end-to-end variants
-	$(BIN)/pytest -n 2 --dist loadfile -m "extended and not soak" tests/unit/chart tests/unit/operator_api
+	$(BIN)/pytest -n 2 --dist loadfile -m "extended and not soak" tests/unit/charts tests/unit/operator/api
 	$(BIN)/pytest -n 2 --dist loadfile -m "e2e and not soak" tests/unit/embedded
 	$(BIN)/pytest -n 2 --dist loadfile -m "extended and not soak" tests/e2e
 
@@ -138,7 +138,7 @@ docs: $(SITE_VENV)/.installed ## Build the manual's site, for `faultlab docs` an
 
 pictures: install ## Make the manual's pictures anew from real runs (needs Chromium, and a quiet machine)
 	@$(BIN)/pip install --quiet --disable-pip-version-check 'pillow>=11,<13'
-	PYTHONPATH=tests $(BIN)/python tools/pictures.py
+	PYTHONPATH=. $(BIN)/python tools/pictures.py
 
 # The wheel is built from the checkout, as the source archive has no site.
 dist: docs ## Build the wheel with the site, the source archive, the chart and the site into dist/ (needs npm and helm)
@@ -177,7 +177,7 @@ kind-logs: ## Collect logs and states of the kind cluster in results/kind/
 	@charts/kind.sh logs
 
 golden: install ## Write the chart's golden file anew, after a change of chart or CRDs
-	FAULTLAB_UPDATE_GOLDEN=1 $(BIN)/pytest -q tests/unit/chart/test_rendering.py -k golden
+	FAULTLAB_UPDATE_GOLDEN=1 $(BIN)/pytest -q tests/unit/charts/test_rendering.py -k golden
 
 # cluster.py is left out: it wants a running cluster.
 benchmarks: images ## Run every program of benchmarks/ that needs no cluster and leave results/benchmarks/*.json

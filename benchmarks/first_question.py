@@ -24,7 +24,7 @@ from faultlab.course import play
 from faultlab_cli.outputs import file_argument
 from faultlab_operator.http.manual import FOLDER, Manual
 
-DRIVER: Final = Path(__file__).parents[1] / "tests" / "unit" / "operator_http" / "browser.py"
+DRIVER: Final = Path(__file__).parents[1] / "tests/unit/operator/http/browser.py"
 NETWORK: Final = {"offline": False, "latency": 50, "downloadThroughput": 1_250_000, "uploadThroughput": -1}
 """In milliseconds and bytes a second."""
 WATCH: Final = """

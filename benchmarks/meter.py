@@ -11,8 +11,8 @@ from itertools import accumulate
 from random import Random
 from time import process_time
 
-from faultlab.sharding.mitigator.meter import Meter
-from faultlab.sharding.placement.space import Space
+from faultlab.systems.sharding.mitigator.meter import Meter
+from faultlab.systems.sharding.placement.space import Space
 
 SHARDS = 16
 KEYS = 10_000

@@ -29,9 +29,9 @@ from faultlab_chaos.traffic import datagrams
 from faultlab_cli.outputs import file_argument
 from faultlab_operator.faults.network import FAULT
 
-sys.path.append(str(Path(__file__).parents[1] / "tests" / "unit" / "chaos"))
-from network_lab import NetworkLab, interfaces
-from pod_lab import Node, Pod, until
+sys.path.append(str(Path(__file__).parents[1]))
+from tests.unit.chaos.network_lab import NetworkLab, interfaces
+from tests.unit.chaos.pod_lab import Node, Pod, until
 
 PACKETS_PER_S: Final = 10_000
 PACKETS: Final = 15_000

@@ -32,7 +32,7 @@ NAMESPACE: Final = "faultlab"
 NAME: Final = "watched"
 PATIENCE_S: Final = 120.0
 PAUSE_S: Final = 3
-DRIVER: Final = Path(__file__).parents[1] / "tests" / "unit" / "operator_http" / "browser.py"
+DRIVER: Final = Path(__file__).parents[1] / "tests/unit/operator/http/browser.py"
 WATCH: Final = """
 window.painted = {};
 new MutationObserver(() => requestAnimationFrame(() => {

@@ -4,7 +4,7 @@ import argparse
 import json
 from pathlib import Path
 
-from faultlab.leaderless.staleness import DEPLOYMENTS, fresh_percent
+from faultlab.systems.leaderless.staleness import DEPLOYMENTS, fresh_percent
 
 AFTER_MS = (0, 10, 100)
 

@@ -38,8 +38,8 @@ from faultlab_cli.outputs import file_argument
 from faultlab_operator.judge.invariants import system_runs
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.windows import fault_windows
-from faultlab_operator.systems.orders.history import ShopRun
-from faultlab_operator.systems.orders.speed import Speed, speeds
+from faultlab_operator.systems.shop.history import ShopRun
+from faultlab_operator.systems.shop.speed import Speed, speeds
 
 KINDS = ("none", "twoPhaseCommit", "saga")
 ALL_ITEMS = 9

@@ -26,10 +26,10 @@
     - Members that lie: systems/byzantine.md
     - One leader: systems/postgres.md
     - Isolation levels: systems/isolation.md
-    - Several leaders: systems/multi-leader.md
+    - Several leaders: systems/multileader.md
     - No leader: systems/leaderless.md
     - Sharding: systems/sharding.md
-    - Transactions: systems/orders.md
+    - Transactions: systems/shop.md
     - Messages: systems/messages.md
     - Clocks: systems/clocks.md
     - Locks: systems/locks.md

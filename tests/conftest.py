@@ -6,10 +6,11 @@ from collections.abc import Callable, Generator
 from contextlib import ExitStack
 
 import pytest
-from cpu_share import own_cpu_share
-from free_ports import free_port
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
+
+from tests.support.cpu_share import own_cpu_share
+from tests.support.free_ports import free_port
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -17,14 +17,14 @@ from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.contract.locks import LockersConfig
 from faultlab.contract.member import PeerAddress, RaftConfig
 from faultlab.contract.sharding import NodeSettings, ShardsConfig, StoreSettings
-from faultlab.critical_section.system import SYSTEM as GUARD
-from faultlab.lock_clients.process import Lockers
-from faultlab.paxos.system import SYSTEM as PAXOS
-from faultlab.raft.member import RaftMember
 from faultlab.runtime.hosted.member import HostedMember
 from faultlab.runtime.hosted.protocol import Request
 from faultlab.runtime.hosted.system import HostedSystem
-from faultlab.sharding.member import ShardMember
+from faultlab.systems.locks.clients.process import Lockers
+from faultlab.systems.locks.critical_section.system import SYSTEM as GUARD
+from faultlab.systems.paxos.system import SYSTEM as PAXOS
+from faultlab.systems.raft.member import RaftMember
+from faultlab.systems.sharding.member import ShardMember
 from faultlab_chaos.agent.metrics import Metrics
 from faultlab_operator.http.metrics import FAMILIES
 

@@ -14,7 +14,8 @@ import tempfile
 from pathlib import Path
 
 from PIL import Image
-from unit.operator_http.browser import CHROMIUM, Browser, browser
+
+from tests.unit.operator.http.browser import CHROMIUM, Browser, browser
 
 IMAGES = Path(__file__).resolve().parents[1] / "docs" / "images"
 FAULTLAB = str(Path(sys.executable).with_name("faultlab"))

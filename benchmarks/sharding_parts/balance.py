@@ -15,8 +15,8 @@ from uhashring import HashRing
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import NodeSettings, Partitioning
-from faultlab.sharding.placement.assign import assign
-from faultlab.sharding.placement.partition import first_map
+from faultlab.systems.sharding.placement.assign import assign
+from faultlab.systems.sharding.placement.partition import first_map
 
 from .findings import Figures, Findings
 

@@ -21,7 +21,7 @@ from faultlab.contract.sharding import NodeSettings, Partitioning, ShardsStatus
 from faultlab.history import read_events
 from faultlab.load.recorder import Recorder
 from faultlab.load.workloads.contract import Invocation
-from faultlab.sharding.placement.partition import first_map
+from faultlab.systems.sharding.placement.partition import first_map
 
 from .findings import Findings
 from .store_cluster import StoreCluster

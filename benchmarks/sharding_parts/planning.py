@@ -10,11 +10,11 @@ from side_by_side.targets import Verdict
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import Partitioning, PartitioningType
-from faultlab.sharding.placement.assign import assign
-from faultlab.sharding.placement.counting import count
-from faultlab.sharding.placement.partition import first_regions, space_of
-from faultlab.sharding.placement.plan import rebalance
-from faultlab.sharding.placement.shard_map import Node, Shard, ShardMap
+from faultlab.systems.sharding.placement.assign import assign
+from faultlab.systems.sharding.placement.counting import count
+from faultlab.systems.sharding.placement.partition import first_regions, space_of
+from faultlab.systems.sharding.placement.plan import rebalance
+from faultlab.systems.sharding.placement.shard_map import Node, Shard, ShardMap
 
 from .findings import Figures, Findings
 

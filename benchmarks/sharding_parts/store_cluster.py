@@ -14,7 +14,7 @@ from side_by_side.cluster import Cluster, Place, loopback
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import NodeSettings, ShardsConfig, ShardsStatus, StoreSettings
-from faultlab.sharding.router.topology import map_port
+from faultlab.systems.sharding.router.topology import map_port
 
 _HTTP_TIMEOUT_S = 5.0
 _EVENTS_S = 0.3

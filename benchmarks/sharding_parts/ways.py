@@ -7,11 +7,11 @@ from side_by_side.targets import Verdict
 
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.sharding import NodeSettings, Partitioning
-from faultlab.sharding.placement.assign import assign
-from faultlab.sharding.placement.partition import first_map
-from faultlab.sharding.placement.plan import placement_of
-from faultlab.sharding.placement.shard_map import Node
-from faultlab.sharding.placement.ways import WAYS, hash_ring, max_to_mean, moved
+from faultlab.systems.sharding.placement.assign import assign
+from faultlab.systems.sharding.placement.partition import first_map
+from faultlab.systems.sharding.placement.plan import placement_of
+from faultlab.systems.sharding.placement.shard_map import Node
+from faultlab.systems.sharding.placement.ways import WAYS, hash_ring, max_to_mean, moved
 
 from .findings import Figures, Findings
 

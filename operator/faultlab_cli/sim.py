@@ -100,7 +100,7 @@ def simulate(
             _OF_CAMPAIGNS | {"rule": "--break-rule", "settings": "--set"},
             "--case takes its settings from the file",
         )
-    from faultlab.sim.simulation import simulation_of
+    from faultlab.systems.simulations import simulation_of
     from faultlab_cli import campaigns
     from faultlab_cli.terminal.console import PipedConsole
 

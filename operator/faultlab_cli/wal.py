@@ -13,7 +13,7 @@ from faultlab_cli.options import output_option
 from faultlab_cli.terminal.documents import Output, show
 
 if TYPE_CHECKING:
-    from faultlab.raft.storage.inspection import WalReport
+    from faultlab.systems.raft.storage.inspection import WalReport
 
 EXIT_CODES = {"ok": 0, "torn": 1, "damaged": 65}
 """The exit codes of `verify`; 65 is what the member itself ends with (EXIT_DATA), and 2 stays with wrong
@@ -74,8 +74,8 @@ def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = 
 
 
 def _read_reports(directory: Path, groups: int) -> "list[WalReport]":
-    from faultlab.raft.storage.inspection import NothingHere, inspect_directory, member_directories
     from faultlab.runtime.files import RealFiles
+    from faultlab.systems.raft.storage.inspection import NothingHere, inspect_directory, member_directories
 
     files = RealFiles()
     try:

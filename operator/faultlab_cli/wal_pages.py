@@ -5,8 +5,8 @@ from rich.measure import Measurement
 from rich.table import Table
 from rich.text import Text
 
-from faultlab.raft.core.messages import HardState
-from faultlab.raft.storage.inspection import Range, WalReport
+from faultlab.systems.raft.core.messages import HardState
+from faultlab.systems.raft.storage.inspection import Range, WalReport
 
 _MAX_WIDTH = 10_000
 _STYLES = {"ok": "green", "torn": "yellow", "damaged": "bold red"}

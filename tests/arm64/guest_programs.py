@@ -1,4 +1,4 @@
-"""Takes the place of `tests/programs.py` in the emulated machine, whose servers are Debian's."""
+"""Takes the place of `tests/support/programs.py` in the emulated machine, whose servers are Debian's."""
 
 REDIS = "redis-server"
 ETCD = "etcd"

@@ -35,24 +35,27 @@ WHEELS = ("msgspec", "psutil", "pyroute2", "pytest", "pytest-timeout", "redis")
 SOURCES = (
     "chaos/faultlab_chaos",
     "workloads/faultlab/__init__.py",
+    "workloads/faultlab/moved.py",
     "workloads/faultlab/runtime",
+    "tests/__init__.py",
     "tests/conftest.py",
-    "tests/cpu_share.py",
-    "tests/free_ports.py",
+    "tests/support",
+    "tests/unit/__init__.py",
     "tests/unit/chaos",
-    "tests/unit/tracing",
 )
+INJECTORS = "tests/unit/chaos/injectors"
+TRACING = "tests/unit/chaos/tracing"
 ALL = (
-    "tests/unit/chaos/test_clock_injections.py",
-    "tests/unit/chaos/test_clock_patch.py",
-    "tests/unit/chaos/test_process_injections.py",
-    "tests/unit/tracing",
+    f"{INJECTORS}/test_clock_injections.py",
+    f"{INJECTORS}/test_clock_patch.py",
+    f"{INJECTORS}/test_process_injections.py",
+    TRACING,
 )
 SHORT = {
-    "tests/unit/chaos/test_clock_injections.py": ("redis_sees_the_shifted_time", "leases_of_etcd_follow"),
-    "tests/unit/tracing/test_architectures.py": ("every_register_survives and postpone", "a_call_is_made"),
-    "tests/unit/tracing/test_disk.py": ("only_the_named_calls", "a_failed_fsync_saves_nothing"),
-    "tests/unit/tracing/test_stress.py": ("new_descriptors_are_refused",),
+    f"{INJECTORS}/test_clock_injections.py": ("redis_sees_the_shifted_time", "leases_of_etcd_follow"),
+    f"{TRACING}/test_architectures.py": ("every_register_survives and postpone", "a_call_is_made"),
+    f"{TRACING}/test_disk.py": ("only_the_named_calls", "a_failed_fsync_saves_nothing"),
+    f"{TRACING}/test_stress.py": ("new_descriptors_are_refused",),
 }
 """One test of each thing that depends on the architecture, and each of the three programs."""
 _RESULT = "pytest's exit code: "
@@ -169,7 +172,7 @@ def _stage(root: Path, arguments: list[str]) -> None:
         else:
             shutil.copy(ROOT / source, lab / source)
     shutil.copy(HERE / "guest.ini", lab / "pytest.ini")
-    shutil.copy(HERE / "guest_programs.py", lab / "tests/programs.py")
+    shutil.copy(HERE / "guest_programs.py", lab / "tests/support/programs.py")
     _compile(lab / "chaos")
     pytest = shlex.join(["python3", "-m", "pytest", *arguments])
     (root / "init").write_text(f'{(HERE / "init.sh").read_text()}{pytest}\necho "{_RESULT}$?"\npoweroff -f\n')

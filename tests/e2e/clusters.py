@@ -3,11 +3,11 @@
 from pathlib import Path
 from typing import Any
 
-from lab import Lab, eventually
-
 from faultlab.checker import check
 from faultlab.history import Event, read_events
 from faultlab_cli.cluster.kube import pod_proxy
+
+from tests.e2e.lab import Lab, eventually
 
 API = "faultlab.dev/v1alpha1"
 NAME = "demo"

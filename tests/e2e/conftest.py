@@ -8,10 +8,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from embedded_lab import EmbeddedLab
-from kind_lab import KindLab
-from lab import CHAOS_NAMESPACE_LABELS, Lab
-from outcomes import pytest_terminal_summary as pytest_terminal_summary
+
+from tests.e2e.embedded_lab import EmbeddedLab
+from tests.e2e.kind_lab import KindLab
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, Lab
+from tests.e2e.outcomes import pytest_terminal_summary as pytest_terminal_summary
 
 
 @pytest.fixture(scope="session")

@@ -11,10 +11,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from lab import EFFECTS, Lab, eventually, plain_environment
-
 from faultlab_cli.cluster.kube import Kube, connect
 from faultlab_embedded import world
+
+from tests.e2e.lab import EFFECTS, Lab, eventually, plain_environment
 
 LIST_TABLES = """
 from pyroute2.nftables.main import NFTables

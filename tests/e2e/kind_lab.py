@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from lab import EFFECTS, ROOT, SYSTEM_NAMESPACE, Lab, plain_environment
-
 from faultlab_cli.cluster.kube import Kube, connect
+
+from tests.e2e.lab import EFFECTS, ROOT, SYSTEM_NAMESPACE, Lab, plain_environment
 
 OPERATOR = "app.kubernetes.io/name=faultlab-operator"
 AGENT = "app.kubernetes.io/name=faultlab-agent"

@@ -17,7 +17,8 @@ import yaml
 from faultlab_cli.cluster.kube import Kube, pod_proxy
 from faultlab_cli.errors import CliError
 
-ROOT = Path(__file__).parents[2]
+from tests.support import ROOT
+
 FAULTLAB = [sys.executable, "-c", "from faultlab_cli.main import main; main()"]
 NAMESPACE = "faultlab"
 SYSTEM_NAMESPACE = "faultlab-system"

@@ -4,12 +4,12 @@ import re
 from pathlib import Path
 from typing import Any
 
-from lab import Lab
-from recount import discrepancies
-
 from faultlab.history.operations import pair_events
 from faultlab.history.reading import read_events
 from faultlab_operator.runs.record import read_record
+
+from tests.e2e.lab import Lab
+from tests.e2e.recount import discrepancies
 
 
 def passes(lab: Lab, scenario: Path, folder: Path) -> dict[str, Any]:

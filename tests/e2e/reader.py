@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from lab import ABOUT_A_CLUSTER, ROOT, Lab
-from manual_pages import pages
+
+from tests.e2e.lab import ABOUT_A_CLUSTER, ROOT, Lab
+from tests.support.manual_pages import pages
 
 
 class Reader:

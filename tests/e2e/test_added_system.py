@@ -7,16 +7,20 @@ import venv
 from pathlib import Path
 
 import pytest
-from embedded_lab import EmbeddedLab
-from lab import FAULTLAB, ROOT
+
+from tests.e2e.embedded_lab import EmbeddedLab
+from tests.e2e.lab import FAULTLAB, ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded, pytest.mark.extended, pytest.mark.timeout(400)]
 
 EXAMPLE = ROOT / "tests" / "example_system"
 SOURCES = ("workloads", "operator", "chaos", "embedded")
-FOLDERS = {"member": "workloads/faultlab/mirror", "resource": "operator/faultlab_operator/systems/mirror"}
+FOLDERS = {
+    "member": "workloads/faultlab/systems/mirror",
+    "resource": "operator/faultlab_operator/systems/mirror",
+}
 LINES = (
-    ("workloads/faultlab/systems.py", "HOSTED: Final = {", '"mirror": "a primary with backups",'),
+    ("workloads/faultlab/systems/__init__.py", "HOSTED: Final = {", '"mirror": "a primary with backups",'),
     ("operator/faultlab_operator/systems/__init__.py", "faultlab_operator.systems import (", "mirror, "),
     ("operator/faultlab_operator/systems/__init__.py", "for system in (", "mirror.SYSTEM, "),
 )
@@ -47,7 +51,8 @@ def _checkout_with_the_example(root: Path) -> str:
 def test_an_added_system_runs_in_the_simulator_and_in_the_world(
     own_lab: EmbeddedLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("lab.FAULTLAB", [_checkout_with_the_example(tmp_path / "checkout"), *FAULTLAB[1:]])
+    python = _checkout_with_the_example(tmp_path / "checkout")
+    monkeypatch.setattr("tests.e2e.lab.FAULTLAB", [python, *FAULTLAB[1:]])
 
     sim = ("sim", "mirror", "--seeds=3", "--jobs=1", "--set=acks=2", f"--out={tmp_path / 'sim'}")
     assert own_lab.faultlab(*sim).returncode == 0

@@ -5,12 +5,13 @@ from typing import Any
 
 import pytest
 import yaml
-from lab import Lab
-from proof import passes
 
 from faultlab_cli.alternatives.variants import Request, alternatives_of
 from faultlab_cli.library import SCENARIOS
 from faultlab_operator.judge.declared import check_of_anomaly
+
+from tests.e2e.lab import Lab
+from tests.e2e.proof import passes
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(420)]
 ALTERNATIVES = [

@@ -10,10 +10,11 @@ from typing import Any
 
 import httpx
 import pytest
-from kind_lab import KindLab
-from lab import ROOT, SYSTEM_NAMESPACE, eventually
 
 from faultlab.contract.observatory import TOKEN_HEADER
+
+from tests.e2e.kind_lab import KindLab
+from tests.e2e.lab import ROOT, SYSTEM_NAMESPACE, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.kind]
 CLUSTER = {

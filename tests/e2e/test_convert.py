@@ -9,8 +9,9 @@ from typing import Any
 
 import pytest
 import yaml
-from lab import Lab, eventually
-from proof import assert_story_is_true
+
+from tests.e2e.lab import Lab, eventually
+from tests.e2e.proof import assert_story_is_true
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
 Document = dict[str, Any]

@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 import yaml
-from lab import Lab
-from programs import REDIS
-from proof import assert_story_is_true
 
 from .test_convert import SERVER, shop_manifests
 from .weaknesses.manifests import Document, container, fault, of_store, workload
+from tests.e2e.lab import Lab
+from tests.e2e.proof import assert_story_is_true
+from tests.support.programs import REDIS
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(300)]
 SCENARIO = """

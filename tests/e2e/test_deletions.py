@@ -5,7 +5,8 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
+
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
 
 pytestmark = pytest.mark.e2e
 LONG = ROOT / "tests" / "e2e" / "scenarios" / "long.yaml"

@@ -5,8 +5,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from lab import ROOT, Lab
-from proof import assert_story_is_true, passes
+
+from tests.e2e.lab import ROOT, Lab
+from tests.e2e.proof import assert_story_is_true, passes
 
 pytestmark = pytest.mark.e2e
 DEMO = ROOT / "chaos" / "scenarios" / "raft-leader-partition.yaml"

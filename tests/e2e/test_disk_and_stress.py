@@ -5,11 +5,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import clusters
 import pytest
 import yaml
-from embedded_lab import EmbeddedLab
-from lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
+
+from tests.e2e import clusters
+from tests.e2e.embedded_lab import EmbeddedLab
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.extended]
 NAMESPACE = "t-disk-and-stress"

@@ -12,11 +12,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from chart_lab import program
-from lab import ROOT
-from unit.operator_http.browser import CHROMIUM, browser
 
 import faultlab
+
+from tests.e2e.lab import ROOT
+from tests.unit.charts.chart_lab import program
+from tests.unit.operator.http.browser import CHROMIUM, browser
 
 UV = str(Path(sys.executable).with_name("uv"))
 NAME = f"faultlab-{faultlab.__version__}"

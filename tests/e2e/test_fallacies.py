@@ -6,7 +6,8 @@ import secrets
 from pathlib import Path
 
 import pytest
-from lab import ROOT, Lab
+
+from tests.e2e.lab import ROOT, Lab
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
 

@@ -12,13 +12,14 @@ from email.utils import parsedate_to_datetime
 from pathlib import Path
 from typing import Any
 
-import clusters
 import pytest
-from lab import CHAOS_NAMESPACE_LABELS, ROOT, SYSTEM_NAMESPACE, Lab, eventually
 
 from faultlab_cli.cluster.kube import pod_proxy
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS
+
+from tests.e2e import clusters
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, SYSTEM_NAMESPACE, Lab, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(420)]
 NAMESPACE = "t-guarantees"
@@ -66,7 +67,7 @@ class Cluster:
 
     def inject_all(self, **options: Any) -> None:
         """Also checks that the kernel shows the faults on the victim, and none on its neighbor."""
-        # A lie does not show in the kernel; tests/unit/byzantine/test_lie_fault.py tests its lease.
+        # A lie does not show in the kernel; tests/unit/operator/faults/test_lie_fault.py tests its lease.
         # A PodFault has no lease: it leaves nothing on a node.
         assert SPECS.keys() == FAULTS.keys() - {"LieFault", "PodFault"}
         for kind in SPECS:

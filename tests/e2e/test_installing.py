@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from lab import ROOT
 
 from .test_pytest_plugin import save_examples
+from tests.e2e.lab import ROOT
 
 UV = str(Path(sys.executable).with_name("uv"))
 

@@ -6,8 +6,9 @@ import time
 from pathlib import Path
 
 import pytest
-from embedded_lab import EmbeddedLab, alive, hold_network_namespaces, network_namespaces
-from lab import ROOT, eventually
+
+from tests.e2e.embedded_lab import EmbeddedLab, alive, hold_network_namespaces, network_namespaces
+from tests.e2e.lab import ROOT, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded]
 LONG = ROOT / "tests" / "e2e" / "scenarios" / "long.yaml"

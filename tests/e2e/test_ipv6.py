@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from embedded_lab import EmbeddedLab
+
+from tests.e2e.embedded_lab import EmbeddedLab
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded]
 QUICK = Path(__file__).parent / "scenarios" / "quick.yaml"

@@ -13,8 +13,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from embedded_lab import EmbeddedLab
-from lab import eventually
+
+from tests.e2e.embedded_lab import EmbeddedLab
+from tests.e2e.lab import eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded]
 OLDEST = (1, 27)

@@ -5,7 +5,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from lab import ROOT, Lab, eventually
+
+from tests.e2e.lab import ROOT, Lab, eventually
 
 pytestmark = pytest.mark.e2e
 LONG = ROOT / "tests" / "e2e" / "scenarios" / "long.yaml"

@@ -5,9 +5,10 @@ import json
 from pathlib import Path
 
 import pytest
-from embedded_lab import EmbeddedLab
-from unit.operator_http.browser import CHROMIUM, Browser, browser
-from unit.operator_http.student import Student
+
+from tests.e2e.embedded_lab import EmbeddedLab
+from tests.unit.operator.http.browser import CHROMIUM, Browser, browser
+from tests.unit.operator.http.student import Student
 
 pytestmark = [
     pytest.mark.e2e,

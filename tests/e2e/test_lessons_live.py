@@ -6,13 +6,14 @@ import sys
 from pathlib import Path
 
 import pytest
-from lab import Lab
 
 from faultlab.course import catalogue, play
 from faultlab.course.run import Run
 from faultlab_cli.learn import live, sitting
 from faultlab_cli.learn.dialogue import Dialogue
 from faultlab_operator.course.stored import run_of
+
+from tests.e2e.lab import Lab
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
 LIVE = [entry.name for chapter in play.contents().chapters for entry in chapter.lessons if entry.live]

@@ -5,7 +5,8 @@ from typing import Any
 
 import pytest
 import yaml
-from lab import Lab, eventually
+
+from tests.e2e.lab import Lab, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.smoke, pytest.mark.timeout(420)]
 SERVICE = Path(__file__).parent / "scenarios" / "frozen-service.yaml"

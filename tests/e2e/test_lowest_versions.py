@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from lab import ROOT
+
+from tests.e2e.lab import ROOT
 
 UV = Path(sys.executable).with_name("uv")
 

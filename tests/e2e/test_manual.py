@@ -14,16 +14,16 @@ from xml.etree import ElementTree
 
 import pytest
 import yaml
-from chart_lab import program
-from embedded_lab import EmbeddedLab
-from free_ports import free_ports
-from lab import ROOT, eventually
-from manual_pages import blocks
-from reader import Reader
-from unit.locks.servers import redis
 
 from .test_convert import DELAY, STOCK, WEB, shop_manifests
 from .test_pytest_plugin import save_examples
+from tests.e2e.embedded_lab import EmbeddedLab
+from tests.e2e.lab import ROOT, eventually
+from tests.e2e.reader import Reader
+from tests.support.free_ports import free_ports
+from tests.support.manual_pages import blocks
+from tests.unit.charts.chart_lab import program
+from tests.unit.workloads.locks.servers import redis
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded, pytest.mark.soak, pytest.mark.timeout(900)]
 CHAOS_MESH = "chaos-mesh.org/v1alpha1"

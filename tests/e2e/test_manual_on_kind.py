@@ -6,12 +6,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from free_ports import free_ports
-from kind_lab import KindLab
-from lab import ROOT, eventually
-from reader import Reader
 
 from faultlab import __version__
+
+from tests.e2e.kind_lab import KindLab
+from tests.e2e.lab import ROOT, eventually
+from tests.e2e.reader import Reader
+from tests.support.free_ports import free_ports
 
 pytestmark = [pytest.mark.e2e, pytest.mark.kind, pytest.mark.soak, pytest.mark.timeout(1200)]
 

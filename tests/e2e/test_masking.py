@@ -7,11 +7,12 @@ from typing import Any
 
 import pytest
 import yaml
-from lab import Lab, eventually
-from markers import markers_in
 
 from faultlab.masking import PLACEHOLDER
 from faultlab_cli.cluster.operator_pod import OperatorPod
+
+from tests.e2e.lab import Lab, eventually
+from tests.support.markers import markers_in
 
 pytestmark = pytest.mark.e2e
 

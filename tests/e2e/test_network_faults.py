@@ -6,10 +6,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-import clusters
 import pytest
-from kind_lab import KindLab
-from lab import CHAOS_NAMESPACE_LABELS, Lab, eventually
+
+from tests.e2e import clusters
+from tests.e2e.kind_lab import KindLab
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, Lab, eventually
 
 pytestmark = pytest.mark.e2e
 NAMESPACE = "t-network-faults"

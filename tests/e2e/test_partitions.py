@@ -6,9 +6,10 @@ from typing import Any
 
 import pytest
 import yaml
-from lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
 
 from faultlab_chaos.injectors.partition.tables import table_name
+
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
 
 pytestmark = pytest.mark.e2e
 NAMESPACE = "t-partitions"

@@ -4,10 +4,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import clusters
 import pytest
 import yaml
-from lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
+
+from tests.e2e import clusters
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
 NAMESPACE = "t-pod-faults"

@@ -12,11 +12,12 @@ from xml.etree import ElementTree
 import psutil
 import pytest
 import yaml
-from lab import Lab, eventually, plain_environment
+
+from tests.e2e.lab import Lab, eventually, plain_environment
+from tests.support import ROOT
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded]
 
-ROOT = Path(__file__).parents[2]
 PYTEST = [sys.executable, "-m", "pytest", "--basetemp=temporary", "--junitxml=junit.xml"]
 SHORT = {
     "apiVersion": "faultlab.dev/v1alpha1",

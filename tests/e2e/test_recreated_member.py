@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from lab import ROOT, Lab, eventually
+
+from tests.e2e.lab import ROOT, Lab, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.extended, pytest.mark.timeout(240)]
 

@@ -4,7 +4,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from lab import Lab, eventually
+
+from tests.e2e.lab import Lab, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -5,8 +5,9 @@ from typing import Any
 
 import pytest
 import yaml
-from lab import ROOT, Lab
-from proof import assert_story_is_true
+
+from tests.e2e.lab import ROOT, Lab
+from tests.e2e.proof import assert_story_is_true
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(300)]
 

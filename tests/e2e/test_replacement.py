@@ -3,7 +3,8 @@
 from pathlib import Path
 
 import pytest
-from clusters import (
+
+from tests.e2e.clusters import (
     NAME,
     assert_nothing_was_lost,
     begin_load,
@@ -16,7 +17,7 @@ from clusters import (
     status,
     uids,
 )
-from lab import Lab, eventually
+from tests.e2e.lab import Lab, eventually
 
 pytestmark = pytest.mark.e2e
 LOST = "demo-1"

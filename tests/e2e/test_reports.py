@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from lab import ROOT, Lab, eventually
+
+from tests.e2e.lab import ROOT, Lab, eventually
 
 pytestmark = pytest.mark.e2e
 QUICK = ROOT / "tests" / "e2e" / "scenarios" / "quick.yaml"

@@ -8,7 +8,8 @@ from pathlib import Path
 from threading import Event, Thread
 
 import pytest
-from clusters import (
+
+from tests.e2e.clusters import (
     NAME,
     apply,
     assert_nothing_was_lost,
@@ -21,7 +22,7 @@ from clusters import (
     start,
     uids,
 )
-from lab import Lab, eventually
+from tests.e2e.lab import Lab, eventually
 
 pytestmark = pytest.mark.e2e
 MEMBERS = ("demo-0", "demo-1", "demo-2")

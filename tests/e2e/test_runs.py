@@ -4,7 +4,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from lab import ROOT, Lab, eventually
+
+from tests.e2e.lab import ROOT, Lab, eventually
 
 pytestmark = pytest.mark.e2e
 QUICK = ROOT / "tests" / "e2e" / "scenarios" / "quick.yaml"

@@ -9,7 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from clusters import (
+
+from faultlab_cli.cluster.kube import pod_proxy
+
+from tests.e2e.clusters import (
     API,
     NAME,
     apply,
@@ -26,9 +29,7 @@ from clusters import (
     status,
     uids,
 )
-from lab import Lab, eventually
-
-from faultlab_cli.cluster.kube import pod_proxy
+from tests.e2e.lab import Lab, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 SETTLES_WITHIN_S = 90

@@ -9,10 +9,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from lab import ROOT, Lab
-from proof import passes
 
 from faultlab_cli.images import images_of
+
+from tests.e2e.lab import ROOT, Lab
+from tests.e2e.proof import passes
 
 pytestmark = pytest.mark.e2e
 DEMO = "raft-leader-partition"

@@ -6,7 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from clusters import (
+
+from tests.e2e.clusters import (
     API,
     LOAD,
     NAME,
@@ -18,7 +19,7 @@ from clusters import (
     start,
     status,
 )
-from lab import Lab, eventually
+from tests.e2e.lab import Lab, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 PREFERRED = "demo-2"

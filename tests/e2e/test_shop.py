@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 import yaml
-from lab import ROOT, Lab, eventually
-from reader import Reader
+
+from tests.e2e.lab import ROOT, Lab, eventually
+from tests.e2e.reader import Reader
 
 pytestmark = pytest.mark.e2e
 SHOP = ROOT / "examples" / "shop"

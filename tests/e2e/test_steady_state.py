@@ -3,8 +3,9 @@
 from pathlib import Path
 
 import pytest
-from lab import Lab
-from proof import assert_story_is_true
+
+from tests.e2e.lab import Lab
+from tests.e2e.proof import assert_story_is_true
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
 SCENARIO = Path(__file__).parent / "scenarios" / "frozen-service.yaml"

@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 import yaml
-from lab import ROOT, Lab
 
 from faultlab_embedded.world.credentials import make_certificates
+
+from tests.e2e.lab import ROOT, Lab
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(240)]
 SERVE = """

@@ -10,9 +10,10 @@ from typing import Any
 
 import pytest
 import yaml
-from lab import Lab
-from proof import assert_story_is_true
-from weaknesses.table import ROWS
+
+from tests.e2e.lab import Lab
+from tests.e2e.proof import assert_story_is_true
+from tests.e2e.weaknesses.table import ROWS
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 IN_CI = {

@@ -10,13 +10,13 @@ import importlib
 from pathlib import Path
 from typing import Any
 
-from parity.conversation import HOMES, Conversation
-from parity.declared import Declared
-from parity.player import Found
+from tests.parity.conversation import HOMES, Conversation
+from tests.parity.declared import Declared
+from tests.parity.player import Found
 
 _MODULES = [
-    importlib.import_module(f"parity.talks.{file.stem}")
-    for file in sorted((Path(__file__).parent / "talks").glob("*.py"))
+    importlib.import_module(f"{__package__}.talks.{file.stem}")
+    for file in sorted((Path(__file__).parent / "talks").glob("[!_]*.py"))
 ]
 
 CONVERSATIONS: list[Conversation] = [talk for module in _MODULES for talk in module.CONVERSATIONS]

@@ -7,10 +7,11 @@ from collections.abc import Iterator
 from contextlib import ExitStack
 
 import pytest
-from parity.book import ALL_CRDS, HOMES_OF_ALL
-from parity.conversation import Conversation
-from parity.player import Found, Player, compare_transcripts
-from parity.worlds import cluster_side, embedded_side, own_server_side
+
+from tests.parity.book import ALL_CRDS, HOMES_OF_ALL
+from tests.parity.conversation import Conversation
+from tests.parity.player import Found, Player, compare_transcripts
+from tests.parity.worlds import cluster_side, embedded_side, own_server_side
 
 
 class Record:

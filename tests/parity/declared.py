@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from parity.compare import Difference, shown
+from tests.parity.compare import Difference, shown
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from parity.compare import text
+from tests.parity.compare import text
 
 ENDS_WITHIN_S = 60.0
 _LINES = re.compile(r"^(diff|---|\+\+\+) .*\n", re.MULTILINE)

@@ -15,9 +15,10 @@ from typing import Any
 
 import httpx
 import yaml
-from parity.compare import Difference, differences, is_a_name, normalised
-from parity.conversation import Conversation, Step, address, at_path, filled, holds
-from parity.kubectl import Output, Typed, plain, run
+
+from tests.parity.compare import Difference, differences, is_a_name, normalised
+from tests.parity.conversation import Conversation, Step, address, at_path, filled, holds
+from tests.parity.kubectl import Output, Typed, plain, run
 
 SETTLES_WITHIN_S = 60.0
 POLL_S = 0.05

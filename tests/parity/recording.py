@@ -9,10 +9,11 @@ import tempfile
 from pathlib import Path
 
 import msgspec
-from parity.book import ALL_CRDS, CONVERSATIONS, HOMES_OF_ALL
-from parity.player import Player, Transcript
-from parity.talks.cel import OUR_CRDS
-from parity.worlds import own_server_side
+
+from tests.parity.book import ALL_CRDS, CONVERSATIONS, HOMES_OF_ALL
+from tests.parity.player import Player, Transcript
+from tests.parity.talks.cel import OUR_CRDS
+from tests.parity.worlds import own_server_side
 
 FILE = Path(__file__).with_name("recording.json.gz")
 RUN = "0000"

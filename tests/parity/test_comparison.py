@@ -6,9 +6,10 @@ from datetime import UTC, datetime
 from typing import Any
 
 import pytest
-from parity.compare import MISSING, Difference, differences, is_a_name, normalised
-from parity.conversation import filled, holds
-from parity.declared import Match
+
+from tests.parity.compare import MISSING, Difference, differences, is_a_name, normalised
+from tests.parity.conversation import filled, holds
+from tests.parity.declared import Match
 
 pytestmark = pytest.mark.parity
 NOW = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

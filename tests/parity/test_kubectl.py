@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from parity.kubectl import Typed, program, typed
-from parity.objects import configmap, service, widget, workload
+
+from tests.parity.kubectl import Typed, program, typed
+from tests.parity.objects import configmap, service, widget, workload
 
 pytestmark = [
     pytest.mark.parity,

@@ -1,10 +1,11 @@
 """The recording that the embedded node is held to is what kind's kubelet reports."""
 
 import pytest
-from parity.kubelet import assert_as_recorded
 
 from faultlab_cli.cluster.transport import http_client
 from faultlab_kube.kubeconfig import Configured
+
+from tests.parity.kubelet import assert_as_recorded
 
 pytestmark = [pytest.mark.kind, pytest.mark.timeout(600)]
 

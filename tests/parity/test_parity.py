@@ -7,16 +7,17 @@ declared next to the conversations, and listed in docs/embedded.md.
 from __future__ import annotations
 
 from collections import Counter
-from pathlib import Path
 from typing import Any
 
 import pytest
-from parity.book import ALL_DECLARED, CONVERSATIONS, undeclared
-from parity.conversation import CATEGORIES, Conversation
+
+from tests.parity.book import ALL_DECLARED, CONVERSATIONS, undeclared
+from tests.parity.conversation import CATEGORIES, Conversation
+from tests.support import ROOT
 
 # The session's servers start in the first test and go in the last, which waits for namespaces on a cluster.
 pytestmark = [pytest.mark.parity, pytest.mark.timeout(600)]
-DOCS = Path(__file__).parents[2] / "docs" / "embedded.md"
+DOCS = ROOT / "docs" / "embedded.md"
 AT_LEAST_IN_ALL = 150
 AT_LEAST_IN_EACH = 10
 

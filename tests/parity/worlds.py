@@ -14,8 +14,6 @@ from typing import Any, NoReturn
 import httpx
 import pytest
 from aiohttp import web
-from parity.player import Side
-from real_api import CRDS, STARTS_WITHIN_S, TOKEN, RealApi, find_programs
 
 from faultlab_cli.cluster.transport import http_client
 from faultlab_embedded.apiserver import credentials
@@ -25,6 +23,9 @@ from faultlab_embedded.controllers.manager import ControllerManager
 from faultlab_embedded.store.errors import BadRequest, ServiceUnavailable
 from faultlab_embedded.store.open import open_registry
 from faultlab_kube.kubeconfig import Configured
+
+from tests.parity.player import Side
+from tests.support.real_api import CRDS, STARTS_WITHIN_S, TOKEN, RealApi, find_programs
 
 Object = dict[str, Any]
 TIMEOUT_S = 30.0

@@ -5,12 +5,12 @@ import re
 import shlex
 from pathlib import Path
 
-import manual_pages
 import pytest
 
 from faultlab import node
 
-ROOT = Path(__file__).parents[2]
+from tests.support import ROOT, manual_pages
+
 PAGES = [
     *sorted(ROOT.glob("*.md")),
     *(ROOT / folder / "README.md" for folder in ("embedded", "benchmarks")),

@@ -19,9 +19,11 @@ from faultlab_chaos.injectors import INJECTORS
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.systems import SYSTEMS
 
-ROOT = Path(__file__).parents[2]
+from tests.support import ROOT
+
 OPERATOR = ROOT / "operator" / "faultlab_operator"
 CHAOS = ROOT / "chaos" / "faultlab_chaos"
+EARLIER_PATHS = ROOT / "workloads" / "faultlab" / "__init__.py"
 KNOW_A_SYSTEM = {
     "api/__init__.py": "goes on resolving the names that it has always exported",
 }
@@ -74,6 +76,19 @@ def test_the_operators_general_rooms_know_no_system() -> None:
     assert found == KNOW_A_SYSTEM.keys()
 
 
+def test_a_system_has_one_name_everywhere() -> None:
+    def folders(parent: Path) -> set[str]:
+        return {init.parent.name for init in parent.glob("*/__init__.py")}
+
+    names = folders(OPERATOR / "systems") - {"existing"}  # A user's own system has no programs of ours.
+    assert folders(ROOT / "workloads/faultlab/systems") == names
+    assert folders(ROOT / "tests/unit/workloads/systems") <= names
+    assert folders(ROOT / "tests/unit/operator/systems") - {"existing"} <= names
+    assert {page.stem for page in (ROOT / "docs/systems").glob("*.md")} >= names
+    drawings = [system.display.drawing for system in SYSTEMS.values() if system.display.drawing]
+    assert {drawing.picture for drawing in drawings if drawing.picture} <= names
+
+
 def test_shared_code_names_no_systems_checks() -> None:
     """It asks their declarations. A name that is also a plain word, such as `refused`, cannot be searched."""
     declared = [check for system in SYSTEMS.values() for check in system.checks.declared]
@@ -96,14 +111,14 @@ def test_a_system_without_children_of_its_own_is_two_folders_and_three_lines() -
 
     The course's experiments stage particular protocols, so they name them. A system needs none to run.
     """
-    homes = [OPERATOR / "systems" / "paxos", ROOT / "workloads" / "faultlab" / "paxos"]
+    homes = [OPERATOR / "systems" / "paxos", ROOT / "workloads" / "faultlab" / "systems" / "paxos"]
     assert all(home.is_dir() for home in homes)
-    homes += [ROOT / "workloads" / "faultlab" / folder for folder in ("load", "experiments")]
+    homes += [ROOT / "workloads" / "faultlab" / folder for folder in ("load", "course")]
     lines = [
         line
         for top in ("operator", "workloads", "chaos", "embedded")
         for path in (ROOT / top).rglob("*.py")
-        if not {*homes} & {*path.parents} and "paxos" in path.read_text().lower()
+        if not {*homes} & {*path.parents} and path != EARLIER_PATHS and "paxos" in path.read_text().lower()
         for line in ast.unparse(_without_docstrings(path)).splitlines()
         if "paxos" in line.lower()
     ]
@@ -132,13 +147,14 @@ def test_a_small_protocol_is_a_folder_and_a_line_in_a_table() -> None:
     package = ROOT / "workloads" / "faultlab"
     graph = grimp.build_graph("faultlab", cache_dir=None)
     for name in HOSTED:
-        users = graph.find_downstream_modules(f"faultlab.{name}", as_package=True)
-        assert not {user for user in users if not user.startswith("faultlab.experiments.")}
-        named = re.compile(rf'"{name}"|\bfaultlab\.{name}\b')
-        homes = {package / name, package / "experiments"}
+        users = graph.find_downstream_modules(f"faultlab.systems.{name}", as_package=True)
+        course = ("faultlab.course.experiments.", "faultlab.course.exercises.")
+        assert not {user for user in users if not user.startswith(course)}
+        named = re.compile(rf'"{name}"|\bfaultlab\.systems\.{name}\b')
+        homes = {package / "systems" / name, package / "course/experiments", package / "course/exercises"}
         modules = [path for path in package.rglob("*.py") if not homes & {*path.parents}]
         found = {str(path.relative_to(package)) for path in modules if named.search(path.read_text())}
-        assert found - {"load/dialects/__init__.py"} == {"systems.py"}
+        assert found - {"load/dialects/__init__.py", "__init__.py"} == {"systems/__init__.py"}
 
 
 def test_the_operators_general_rooms_know_no_fault() -> None:

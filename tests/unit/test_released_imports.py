@@ -1,11 +1,14 @@
 """Systems and scripts that were written for a release go on working."""
 
+import shutil
 import subprocess
 import sys
+from importlib import import_module
 from random import Random
 from typing import ClassVar
 
 import msgspec
+import pytest
 
 from faultlab.byzantine import messages as byzantine
 from faultlab.paxos.protocol import DurableState, Prepare
@@ -19,6 +22,8 @@ from faultlab_chaos.contract.wire import Injection, InjectionState, PodRef
 from faultlab_chaos.injectors.contract import Trial
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import Account, ReportSection, System
+
+from tests.support import ROOT
 
 OLD_SYSTEM = """
 import sys
@@ -41,6 +46,54 @@ from faultlab_chaos.injectors.contract import Trial
 
 def test_the_imports_of_the_released_guides_still_work():
     subprocess.run([sys.executable, "-c", OLD_SYSTEM], check=True)
+
+
+@pytest.mark.parametrize(
+    ("earlier", "now"),
+    [
+        ("faultlab.raft.core.messages", "faultlab.systems.raft.core.messages"),
+        ("faultlab.sharding.placement.space", "faultlab.systems.sharding.placement.space"),
+        ("faultlab.shop.servers.commands", "faultlab.systems.shop.servers.commands"),
+        ("faultlab.leaderless.versions", "faultlab.systems.leaderless.versions"),
+        ("faultlab.multileader.messages", "faultlab.systems.multileader.messages"),
+        ("faultlab.keeper.protocol", "faultlab.systems.postgres.protocol"),
+        ("faultlab.lock_clients.client", "faultlab.systems.locks.clients.client"),
+        ("faultlab.critical_section", "faultlab.systems.locks.critical_section"),
+        ("faultlab.experiments.stage", "faultlab.course.experiments.stage"),
+        ("faultlab.experiments.exercises.checking", "faultlab.course.exercises.checking"),
+        ("faultlab_operator.systems.quorum_store.resource", "faultlab_operator.systems.leaderless.resource"),
+    ],
+)
+def test_an_earlier_path_gives_the_module_itself_and_no_copy(earlier, now):
+    assert import_module(earlier) is import_module(now)
+    assert import_module(now).__spec__.name == now
+
+
+def test_a_module_that_never_existed_is_missing_under_the_name_that_was_asked_for():
+    with pytest.raises(ModuleNotFoundError, match=r"'faultlab\.raft\.nothing'"):
+        import_module("faultlab.raft.nothing")
+
+
+def test_the_released_manuals_inspection_pod_still_runs(tmp_path):
+    earlier, now = (
+        subprocess.run([sys.executable, "-m", module, tmp_path], capture_output=True, text=True, check=False)
+        for module in ("faultlab.raft.storage", "faultlab.systems.raft.storage")
+    )
+    assert str(tmp_path) in earlier.stdout + earlier.stderr
+    assert (earlier.returncode, earlier.stdout, earlier.stderr) == (now.returncode, now.stdout, now.stderr)
+
+
+def test_a_system_in_the_folder_that_the_released_guide_named_still_loads(tmp_path):
+    shutil.copytree(ROOT / "tests/example_system/member", tmp_path / "mirror")
+    program = f"""
+import faultlab, faultlab.systems
+faultlab.__path__.append({str(tmp_path)!r})
+faultlab.systems.SIMULATED["mirror"] = "mirror"
+from faultlab.systems.simulations import simulation_of
+print(simulation_of("mirror").case.__module__)
+"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert done.stdout == "faultlab.mirror.simulation\n", done.stderr
 
 
 def test_the_judge_still_runs_under_its_released_name(tmp_path):

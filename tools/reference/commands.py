@@ -8,7 +8,7 @@ from typing import Any, Final
 import typer
 from typer.utils import get_params_from_function
 
-from faultlab.raft.simulation.rule_table import GUARDS, recorded
+from faultlab.systems.raft.simulation.rule_table import GUARDS, recorded
 from faultlab_cli.main import COMMANDS, app
 from reference.markdown import anchor, blocks, code, prose, slug, table, text
 

@@ -14,6 +14,8 @@ import lessons
 import yaml
 from staging import MERMAID, PLAYER, Staging
 
+from faultlab_cli.docs.pages import EARLIER_NAMES
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 WORK = ROOT / "build" / "site"
@@ -46,6 +48,7 @@ def build() -> list[str]:
         return ["the generator failed: its reasons are above"]
     built = WORK / "site"
     lessons.write(built / PLAYER.parent)
+    write_redirects(built)
     problems = [
         f"{page.relative_to(built)} loads {address} from another host"
         for page in sorted(built.rglob("*.html"))
@@ -55,6 +58,17 @@ def build() -> list[str]:
         shutil.rmtree(SITE, ignore_errors=True)
         shutil.move(built, SITE)
     return problems
+
+
+def write_redirects(site: Path) -> None:
+    """Leads the earlier address of each renamed page to its new one."""
+    for name, earlier in EARLIER_NAMES.items():
+        target = f"{'../' * earlier.count('/')}{name}.html"
+        (site / f"{earlier}.html").write_text(
+            f'<!doctype html><meta http-equiv="refresh" content="0; url={target}"><title>Moved</title>'
+            f'<a href="{target}">This page has moved.</a>\n',
+            encoding="utf-8",
+        )
 
 
 if __name__ == "__main__":

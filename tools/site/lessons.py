@@ -10,9 +10,8 @@ from typing import Any
 
 import msgspec
 
-from faultlab.course import catalogue, play, recordings
+from faultlab.course import catalogue, exercises, play, recordings
 from faultlab.course.lesson import Lesson
-from faultlab.experiments import exercises
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -20,7 +19,7 @@ WHEELS = ROOT / "build" / "wheels"
 """Where `make docs` fetches wheels.lock to."""
 PYODIDE = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "pyodide-lock.json", "python_stdlib.zip")
 PACKAGES = (ROOT / "workloads" / "faultlab", ROOT / "chaos" / "faultlab_chaos")
-NOT_PACKED = ("faultlab/load/", "faultlab/keeper/", "faultlab/course/recordings/")
+NOT_PACKED = ("faultlab/load/", "faultlab/systems/postgres/", "faultlab/course/recordings/")
 """The largest folders that no simulation imports."""
 PACKED_SUFFIXES = {".py", ".toml", ".txt", ".sql"}
 

@@ -25,7 +25,7 @@ from faultlab.contract.member import EXIT_DATA, RaftConfig
 from faultlab.contract.ports import ADMIN_PORT, LOCUST_PORT
 from faultlab.contract.sharding import ShardsConfig
 from faultlab.runtime.errors import ConfigError, MemberError
-from faultlab.systems import HOSTED
+from faultlab.systems import HOSTED, package_of
 
 _MAX_CONFIG_BYTES = 1024 * 1024
 
@@ -138,7 +138,7 @@ def _run_hosted(package: str, arguments: argparse.Namespace) -> None:
     from faultlab.runtime.hosted.member import HostedMember
     from faultlab.runtime.process import log_to_stderr, run
 
-    system = import_module(f"faultlab.{package}.system").SYSTEM
+    system = import_module(f"{package_of(package)}.system").SYSTEM
     log_to_stderr()
     run(lambda: HostedMember(system, config, arguments.member, arguments.listen))
 
@@ -157,8 +157,8 @@ def _add_keeper_arguments(parser: argparse.ArgumentParser) -> None:
 def _run_keeper(arguments: argparse.Namespace) -> None:
     config = read_config(arguments.config, GroupConfig, "a ReplicatedStore")
     _require_member(arguments)
-    from faultlab.keeper.member import KeeperMember
     from faultlab.runtime.process import log_to_stderr, run
+    from faultlab.systems.postgres.member import KeeperMember
 
     log_to_stderr()
     run(lambda: KeeperMember(config, arguments.member, arguments.listen))
@@ -166,8 +166,8 @@ def _run_keeper(arguments: argparse.Namespace) -> None:
 
 def _run_lockers(arguments: argparse.Namespace) -> None:
     config = read_config(arguments.config, LockersConfig, "clients of a lock")
-    from faultlab.lock_clients.process import Lockers
     from faultlab.runtime.process import log_to_stderr, run
+    from faultlab.systems.locks.clients.process import Lockers
 
     log_to_stderr()
     run(lambda: Lockers(config, arguments.listen, arguments.admin_port, arguments.port))
@@ -176,10 +176,10 @@ def _run_lockers(arguments: argparse.Namespace) -> None:
 def _run_shards(arguments: argparse.Namespace) -> None:
     config = read_config(arguments.config, ShardsConfig, "a ShardedStore")
     _require_member(arguments)
-    from faultlab.raft.errors import BadState, RaftError
-    from faultlab.raft.storage.errors import DamagedLog
     from faultlab.runtime.process import log_to_stderr, run
-    from faultlab.sharding.member import ShardMember
+    from faultlab.systems.raft.errors import BadState, RaftError
+    from faultlab.systems.raft.storage.errors import DamagedLog
+    from faultlab.systems.sharding.member import ShardMember
 
     log_to_stderr()
     try:
@@ -198,12 +198,12 @@ def _require_member(arguments: argparse.Namespace) -> None:
 def _run_raft(arguments: argparse.Namespace) -> None:
     config = read_config(arguments.config, RaftConfig, "a RaftCluster")
     _require_member(arguments)
-    from faultlab.raft.errors import BadState, RaftError
-    from faultlab.raft.identity import IdentityRefused
-    from faultlab.raft.member import RaftMember
-    from faultlab.raft.replacement import replace
-    from faultlab.raft.storage.errors import DamagedLog
     from faultlab.runtime.process import log_to_stderr, run
+    from faultlab.systems.raft.errors import BadState, RaftError
+    from faultlab.systems.raft.identity import IdentityRefused
+    from faultlab.systems.raft.member import RaftMember
+    from faultlab.systems.raft.replacement import replace
+    from faultlab.systems.raft.storage.errors import DamagedLog
 
     log_to_stderr()
     try:
@@ -220,7 +220,7 @@ def _run_raft(arguments: argparse.Namespace) -> None:
 
 
 def _hosted(summary: str, *, package: str) -> Program:
-    """Builds the subcommand for a protocol whose SYSTEM is in `faultlab.PACKAGE.system`."""
+    """Builds the subcommand for a protocol whose SYSTEM is in `faultlab.systems.PACKAGE.system`."""
     return Program(
         summary,
         f"One member of {summary}.",
@@ -243,7 +243,7 @@ PROGRAMS: Final = {
     # Not in HOSTED, because it has no simulation.
     "guard": _hosted(
         "what the locks of a LockComparison protect, and who sees when they do not",
-        package="critical_section",
+        package="locks.critical_section",
     ),
     "shards": Program(
         summary="a key-value store in shards, each replicated by Raft",

@@ -12,7 +12,7 @@ from faultlab_cli.errors import CliError
 
 
 def _complete(incomplete: str) -> list[str]:
-    from faultlab.experiments.exercises import catalogue
+    from faultlab.course.exercises import catalogue
 
     return [each.name for each in catalogue() if each.name.startswith(incomplete)]
 
@@ -37,7 +37,7 @@ def exercise(
 
     Checks your file again whenever you save it. Without an exercise, lists them.
     """
-    from faultlab.experiments.exercises import catalogue
+    from faultlab.course.exercises import catalogue
     from faultlab_cli.learn import exercising, listing, progress
 
     exercises = {each.name: each for each in catalogue()}

@@ -86,7 +86,7 @@ def _reset() -> None:
 
 def _list(output: Output) -> None:
     from faultlab.course import play
-    from faultlab.experiments.exercises import catalogue
+    from faultlab.course.exercises import catalogue
     from faultlab_cli.learn import listing, progress
 
     contents, done, solved = play.contents(), progress.done("lessons"), progress.done("exercises")
@@ -109,7 +109,7 @@ def _take(name: str, given: dict[str, str], seed: int | None, *, live: bool) -> 
 
     is_file = name.endswith(".toml")
     if not is_file and name not in catalogue.names():
-        from faultlab.experiments.exercises.exercise import definitions
+        from faultlab.course.exercises.exercise import definitions
 
         if name in definitions():  # The list of lessons has them too.
             raise CliError(f"{name} is an exercise: faultlab exercise {name}")

@@ -14,6 +14,8 @@ from typing import Final
 PACKAGE: Final = Path(__file__).parents[1]
 INDEX: Final = "README.md"
 """The page that stands for its folder."""
+EARLIER_NAMES: Final = {"systems/multileader": "systems/multi-leader", "systems/shop": "systems/orders"}
+"""The names that pages had in earlier releases, which still lead to them."""
 EXPLICIT_ANCHOR: Final = re.compile(r'<a (?:id|name)="([^"]+)"></a>')
 _HEADING: Final = re.compile(r"(#{1,6}) +(.+)")
 _LINK: Final = re.compile(r"!?\[([^\]]*)\]\([^)]*\)")

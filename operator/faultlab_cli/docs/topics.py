@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from faultlab_cli.docs.pages import INDEX, Mark, Page
+from faultlab_cli.docs.pages import EARLIER_NAMES, INDEX, Mark, Page
 
 MAX_TOPIC: Final = 200
 """Characters."""
@@ -52,7 +52,7 @@ def find(topic: str, pages: Sequence[Page]) -> list[Place]:
         return []
     pages = sorted(pages, key=_precedence)
     named = [Place(page) for page in pages if key == _key(page.name)]
-    named += [Place(page) for page in pages if key in map(_key, _other_names(page))]
+    named += [Place(page) for page in pages if key in map(_key, _other_names(page) + _earlier_names(page))]
     for page in pages:
         named += [Place(page, mark) for mark in page.marks() if key in map(_key, _names(page, mark))]
     return _one_for_each_page(named) or _mentions(topic, pages)
@@ -82,10 +82,16 @@ def _other_names(page: Page) -> list[str]:
     return [page.name.rpartition("/")[2], title.partition(":")[0]]
 
 
+def _earlier_names(page: Page) -> list[str]:
+    """The name in an earlier release, with and without its folder."""
+    earlier = EARLIER_NAMES.get(page.name)
+    return [earlier, earlier.rpartition("/")[2]] if earlier else []
+
+
 def _names(page: Page, mark: Mark) -> list[str]:
     """Also with the page before it: `systems/raft#reads`, `Scenario.spec.timeline`."""
     file = page.name.rpartition("/")[2]
-    return [mark.title, f"{page.name}#{mark.anchor}", f"{file}#{mark.anchor}"]
+    return [mark.title, *(f"{name}#{mark.anchor}" for name in (page.name, file, *_earlier_names(page)))]
 
 
 def _mentions(topic: str, pages: Sequence[Page]) -> list[Place]:

@@ -11,8 +11,8 @@ from typing import Final
 
 import msgspec
 
-from faultlab.experiments.exercises.checking import Result, check
-from faultlab.experiments.exercises.student import MAX_CODE_CHARACTERS
+from faultlab.course.exercises.checking import Result, check
+from faultlab.course.exercises.student import MAX_CODE_CHARACTERS
 
 LIMIT_S: Final = 60.0
 """A check takes about a second. Loops are stopped much earlier; this is for a call that never returns."""

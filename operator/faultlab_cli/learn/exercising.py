@@ -8,8 +8,8 @@ from typing import Final
 
 from rich.text import Text
 
-from faultlab.experiments.exercises import Exercise, catalogue
-from faultlab.experiments.exercises.checking import Result
+from faultlab.course.exercises import Exercise, catalogue
+from faultlab.course.exercises.checking import Result
 from faultlab_cli.errors import CliError
 from faultlab_cli.learn import answer, progress
 from faultlab_cli.learn.dialogue import Dialogue, Left

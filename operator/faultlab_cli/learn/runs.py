@@ -19,7 +19,7 @@ def run_of(lesson: Lesson, settings: Mapping[str, Value], seed: int, *, live: bo
         from faultlab.course import recordings
 
         return recordings.load(lesson, lesson.resolve(settings))
-    from faultlab.experiments import ExperimentError, run_experiment
+    from faultlab.course.experiments import ExperimentError, run_experiment
 
     try:
         return run_experiment(lesson.experiment(settings), seed, lesson.resolve(settings))

@@ -7,8 +7,8 @@ from typing import Any
 from msgspec import structs
 
 from faultlab.contract.run import CutEdge, FaultRecord
-from faultlab.raft.simulation.world import SimWorld
 from faultlab.sim.topologies import plain
+from faultlab.systems.raft.simulation.world import SimWorld
 from faultlab_cli.simulated.network_faults import DegradedLinks
 from faultlab_operator.core import Key
 from faultlab_operator.faults import network

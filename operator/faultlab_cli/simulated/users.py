@@ -21,9 +21,9 @@ from faultlab.load.dialects.contract import Indefinite, NotSent, Reply
 from faultlab.load.plan import times_at, why_ended
 from faultlab.load.recorder import history_path
 from faultlab.load.worker import Worker
-from faultlab.raft.kv.commands import COMMANDS, prepare
-from faultlab.raft.simulation.world import SimWorld
 from faultlab.runtime.resp.encoder import Result
+from faultlab.systems.raft.kv.commands import COMMANDS, prepare
+from faultlab.systems.raft.simulation.world import SimWorld
 
 ONE_WAY_NS = 150_000
 """The one-way delay between a client and a member."""

@@ -8,13 +8,13 @@ import msgspec
 from faultlab import __version__
 from faultlab.contract.member import RaftConfig
 from faultlab.contract.run import SIMULATION, Verdict
-from faultlab.raft.rules import Rule, rule_named
-from faultlab.raft.simulation.options import DiskOptions, Options
-from faultlab.raft.simulation.supervisor import Supervisor
-from faultlab.raft.simulation.world import SimWorld
 from faultlab.sim.hardware.clocks import MachineClock
 from faultlab.sim.hardware.network import NetworkOptions
 from faultlab.sim.streams import Streams
+from faultlab.systems.raft.rules import Rule, rule_named
+from faultlab.systems.raft.simulation.options import DiskOptions, Options
+from faultlab.systems.raft.simulation.supervisor import Supervisor
+from faultlab.systems.raft.simulation.world import SimWorld
 from faultlab_cli.errors import CliError
 from faultlab_cli.simulated.faults import SimulatedFaults, unsupported
 from faultlab_cli.simulated.users import Users

@@ -6,17 +6,18 @@ imports a system's folder.
 
 from typing import Any, Final
 
+from faultlab.moved import keep_earlier_paths
 from faultlab_operator.systems import (
     byzantine,
     existing,
+    leaderless,
     locks,
-    multi_leader_store,
-    orders,
+    multileader,
     paxos,
-    quorum_store,
+    postgres,
     raft,
-    replicated_store,
     sharding,
+    shop,
 )
 from faultlab_operator.systems.contract import System
 
@@ -29,10 +30,19 @@ SYSTEMS: Final[dict[str, System[Any]]] = {
         byzantine.SYSTEM,
         locks.SYSTEM,
         sharding.SYSTEM,
-        quorum_store.SYSTEM,
-        replicated_store.SYSTEM,
-        multi_leader_store.SYSTEM,
-        orders.SYSTEM,
+        leaderless.SYSTEM,
+        postgres.SYSTEM,
+        multileader.SYSTEM,
+        shop.SYSTEM,
     )
 }
 """All systems, by the kind of their resource."""
+
+keep_earlier_paths(
+    {
+        f"{__name__}.multi_leader_store": f"{__name__}.multileader",
+        f"{__name__}.orders": f"{__name__}.shop",
+        f"{__name__}.quorum_store": f"{__name__}.leaderless",
+        f"{__name__}.replicated_store": f"{__name__}.postgres",
+    }
+)

@@ -9,12 +9,12 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 
-from . import orders
+from . import shop
 from .data import stale_by
 from .durability import losses
 from .files import Fault, Json, Run
-from .orders_seen import epoch_ns
 from .rules import Values, moment, rule
+from .shop_seen import epoch_ns
 
 SECOND = 10**9
 IN_FLIGHT, AFTERMATH = SECOND // 2, 2 * SECOND
@@ -158,7 +158,7 @@ def _requests(run: Run) -> dict[str, list[int]]:
 def _traces(run: Run) -> dict[str, list[int]]:
     """The times in the four databases."""
     times, epoch = defaultdict(list), epoch_ns(run)
-    for books in orders.books_of(run):
+    for books in shop.books_of(run):
         for order, *_, at_us in books["ledger"]:
             times[order].append(at_us * 1000 - epoch)
         for order, *_, placed_us, changed_us in books["orders"]:
@@ -174,10 +174,10 @@ def _hits_broker(run: Run, fault: Fault) -> bool:
 _DATED: dict[str, Callable[[Run], Instances]] = {
     "acknowledgedWritesKept": _lost_writes,
     "freshReads": _stale_reads,
-    "booksBalance": partial(_broken_orders, orders.wrong_orders),
-    "moneyConserved": partial(_broken_orders, orders.mispaid_orders),
-    "shippedIfPaid": partial(_broken_orders, orders.one_sided_orders),
-    "ordersFinished": partial(_broken_orders, orders.unfinished_orders),
-    "effectsOnce": partial(_broken_orders, orders.repeated_orders),
-    "effectsHaveOrders": partial(_broken_orders, orders.invented_orders),
+    "booksBalance": partial(_broken_orders, shop.wrong_orders),
+    "moneyConserved": partial(_broken_orders, shop.mispaid_orders),
+    "shippedIfPaid": partial(_broken_orders, shop.one_sided_orders),
+    "ordersFinished": partial(_broken_orders, shop.unfinished_orders),
+    "effectsOnce": partial(_broken_orders, shop.repeated_orders),
+    "effectsHaveOrders": partial(_broken_orders, shop.invented_orders),
 }

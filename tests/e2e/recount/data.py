@@ -9,7 +9,7 @@ from functools import lru_cache
 from itertools import accumulate
 
 from .files import Call, Run
-from .quorum import overruled
+from .leaderless import overruled
 from .rules import Values, length, listed, moment, rule
 
 

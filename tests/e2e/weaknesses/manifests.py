@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any
 
-from programs import REDIS
+from tests.support.programs import REDIS
 
 FOLDER = Path(__file__).parent
 PYTHON = "python:3.11-slim"

@@ -4,9 +4,8 @@ weakness alone: load, faults and expectations are the same."""
 from collections.abc import Callable
 from typing import NamedTuple
 
-from programs import REDIS
-
 from .manifests import PYTHON, Document, app, fault, idler, of_service, of_store, redis
+from tests.support.programs import REDIS
 
 FEW_ERRORS = {"check": "errorRate", "during": "fault", "atMost": "0.05"}
 SOME_ERRORS = {"check": "errorRate", "during": "fault", "atMost": "0.2"}

@@ -1,8 +1,8 @@
 """Server-side apply: who owns what, conflicts, forcing, and what an applier leaves out."""
 
-from parity.conversation import Step, apply, get, merge_patch, post, put, talk
-from parity.declared import Match, declared
-from parity.objects import configmap, service, widget, workload
+from tests.parity.conversation import Step, apply, get, merge_patch, post, put, talk
+from tests.parity.declared import Match, declared
+from tests.parity.objects import configmap, service, widget, workload
 
 
 def app(image: str = "i:1", **container: object) -> dict[str, object]:

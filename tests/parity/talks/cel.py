@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import copy
-from pathlib import Path
 from typing import Any
 
 import yaml
-from parity.conversation import Step, apply, delete, get, merge_patch, post, put, talk
-from parity.declared import Match, declared
-from parity.samples import crd, custom
 
 from faultlab_operator.api.generate import load_crds
 
-SPECS = Path(__file__).parents[2] / "unit" / "operator_api"
+from tests.parity.conversation import Step, apply, delete, get, merge_patch, post, put, talk
+from tests.parity.declared import Match, declared
+from tests.parity.samples import crd, custom
+from tests.support import ROOT
+
+SPECS = ROOT / "tests/unit/operator/api"
 OURS = "rules.parity.example.dev"
 
 

@@ -1,8 +1,8 @@
 """Writes that come too late, names that are taken, preconditions that fail."""
 
-from parity.conversation import delete, get, json_patch, merge_patch, post, put, strategic_patch, talk
-from parity.declared import Match, declared
-from parity.objects import configmap, pod, widget, workload
+from tests.parity.conversation import delete, get, json_patch, merge_patch, post, put, strategic_patch, talk
+from tests.parity.declared import Match, declared
+from tests.parity.objects import configmap, pod, widget, workload
 
 STALE = {"resourceVersion": "${old}"}
 OTHER_UID = "11111111-2222-3333-4444-555555555555"

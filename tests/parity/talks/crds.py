@@ -1,7 +1,7 @@
 """A CRD that goes while there are objects of its kind."""
 
-from parity.conversation import delete, get, merge_patch, post, talk
-from parity.declared import Match, declared
+from tests.parity.conversation import delete, get, merge_patch, post, talk
+from tests.parity.declared import Match, declared
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 GADGETS = "/apis/gone.parity.example.dev/v1/namespaces/${ns}/gadgets"

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from parity.conversation import apply, get, merge_patch, post, put, talk
-from parity.declared import Match, declared
-from parity.samples import claim_template, crd, custom, pod_spec, template, workload
+from tests.parity.conversation import apply, get, merge_patch, post, put, talk
+from tests.parity.declared import Match, declared
+from tests.parity.samples import claim_template, crd, custom, pod_spec, template, workload
 
 PROBED = {
     "name": "probed",

@@ -1,8 +1,8 @@
 """What there is: groups, versions, resources, and what is said about those that are not."""
 
-from parity.conversation import delete, get, post, put, talk
-from parity.declared import Match, declared
-from parity.objects import WIDGET_CRD, widget
+from tests.parity.conversation import delete, get, post, put, talk
+from tests.parity.declared import Match, declared
+from tests.parity.objects import WIDGET_CRD, widget
 
 CRDS = [WIDGET_CRD]
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"

@@ -1,7 +1,7 @@
 """Differences that answers of any kind may show; no conversations."""
 
-from parity.conversation import Conversation
-from parity.declared import Match, declared
+from tests.parity.conversation import Conversation
+from tests.parity.declared import Match, declared
 
 CONVERSATIONS: list[Conversation] = []
 DECLARED = [

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from parity.conversation import delete, get, json_patch, merge_patch, post, put, talk, watch
-from parity.samples import claim_template, config_map, crd, custom, going, pod_spec, template, workload
+from tests.parity.conversation import delete, get, json_patch, merge_patch, post, put, talk, watch
+from tests.parity.samples import claim_template, config_map, crd, custom, going, pod_spec, template, workload
 
 KEPT = "parity.example.dev/kept"
 MORE = "parity.example.dev/more"

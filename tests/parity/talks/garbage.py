@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from parity.conversation import Step, delete, get, merge_patch, post, talk
-from parity.samples import config_map, crd, custom, going, owner
+from tests.parity.conversation import Step, delete, get, merge_patch, post, talk
+from tests.parity.samples import config_map, crd, custom, going, owner
 
 KEPT = "parity.example.dev/kept"
 OWNING = crd("ownings", "Owning", {"type": "object"})

@@ -1,7 +1,7 @@
 """Lists: whole, in pages, of some version, of metadata, of all namespaces."""
 
-from parity.conversation import METADATA, METADATA_LIST, delete, get, post, talk
-from parity.objects import configmap, pod, service, widget
+from tests.parity.conversation import METADATA, METADATA_LIST, delete, get, post, talk
+from tests.parity.objects import configmap, pod, service, widget
 
 MINE = "labelSelector=mine"
 

@@ -1,8 +1,8 @@
 """Patches by JSON patch, merge patch and strategic merge patch."""
 
-from parity.conversation import Step, get, json_patch, merge_patch, post, strategic_patch, talk
-from parity.declared import Match, declared
-from parity.objects import configmap, pod, service, widget, workload
+from tests.parity.conversation import Step, get, json_patch, merge_patch, post, strategic_patch, talk
+from tests.parity.declared import Match, declared
+from tests.parity.objects import configmap, pod, service, widget, workload
 
 CONTAINERS = {"spec": {"template": {"spec": {"containers": [{"name": "c", "image": "i:2"}]}}}}
 

@@ -2,9 +2,19 @@
 
 from __future__ import annotations
 
-from parity.conversation import Step, apply, get, json_patch, merge_patch, post, put, strategic_patch, talk
-from parity.declared import Match, declared
-from parity.samples import crd, custom, pod_spec, workload
+from tests.parity.conversation import (
+    Step,
+    apply,
+    get,
+    json_patch,
+    merge_patch,
+    post,
+    put,
+    strategic_patch,
+    talk,
+)
+from tests.parity.declared import Match, declared
+from tests.parity.samples import crd, custom, pod_spec, workload
 
 PRUNED = crd(
     "pruneds",

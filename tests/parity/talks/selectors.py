@@ -2,8 +2,8 @@
 
 from urllib.parse import quote
 
-from parity.conversation import Step, delete, get, post, talk
-from parity.objects import configmap, pod, service, widget
+from tests.parity.conversation import Step, delete, get, post, talk
+from tests.parity.objects import configmap, pod, service, widget
 
 
 def labels(selector: str, resource: str = "configmaps") -> Step:

@@ -7,8 +7,18 @@ from __future__ import annotations
 
 from typing import Any
 
-from parity.conversation import Step, delete, get, json_patch, merge_patch, post, strategic_patch, table, talk
-from parity.samples import claim_template, going, template, workload
+from tests.parity.conversation import (
+    Step,
+    delete,
+    get,
+    json_patch,
+    merge_patch,
+    post,
+    strategic_patch,
+    table,
+    talk,
+)
+from tests.parity.samples import claim_template, going, template, workload
 
 GONE = {"code": 404}
 CATEGORY = "StatefulSet behaviour"

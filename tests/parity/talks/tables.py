@@ -1,8 +1,8 @@
 """Tables, as `kubectl get` asks for them."""
 
-from parity.conversation import TABLE, get, merge_patch, post, table, talk
-from parity.declared import Match, declared
-from parity.objects import configmap, pod, service, widget, workload
+from tests.parity.conversation import TABLE, get, merge_patch, post, table, talk
+from tests.parity.declared import Match, declared
+from tests.parity.objects import configmap, pod, service, widget, workload
 
 OLD_TABLE = r"Table/of old and unknown versions: GET widgets"
 

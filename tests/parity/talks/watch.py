@@ -1,6 +1,6 @@
 """Watches: from the beginning, from a version, of a selection, of one object, in other forms."""
 
-from parity.conversation import (
+from tests.parity.conversation import (
     METADATA,
     TABLE,
     delete,
@@ -11,8 +11,8 @@ from parity.conversation import (
     talk,
     watch,
 )
-from parity.declared import Match, declared
-from parity.objects import configmap, widget
+from tests.parity.declared import Match, declared
+from tests.parity.objects import configmap, widget
 
 MINE = "labelSelector=mine"
 START = post("configmaps", configmap("start"), save={"version": "metadata.resourceVersion"})

@@ -14,13 +14,14 @@ import aiohttp
 import msgspec
 import pytest
 import pytest_asyncio
-from pod_lab import NODE_ADDRESS, NODE_IPV6, Node, deaf, injection, until
 
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.agent.limits import MAX_BODY_BYTES, MAX_PROBE_SOCKETS
 from faultlab_chaos.agent.probes import Probes
 from faultlab_chaos.contract import wire
 from faultlab_chaos.injectors.partition.injector import PartitionInjector
+
+from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, deaf, injection, until
 
 OWNER = "operator"
 ARRIVAL_S = 0.1

@@ -17,13 +17,14 @@ import aiohttp
 import msgspec
 import pytest
 import pytest_asyncio
-from network_lab import NetworkLab, interfaces
-from pod_lab import NODE_ADDRESS, Node, Pod, deaf, injection, until
 from pyroute2 import IPRoute
 
 from faultlab_chaos.contract import traffic, wire
 from faultlab_chaos.traffic import dns
 from faultlab_operator.faults.resource import ServiceAt
+
+from tests.unit.chaos.network_lab import NetworkLab, interfaces
+from tests.unit.chaos.pod_lab import NODE_ADDRESS, Node, Pod, deaf, injection, until
 
 EVERYTHING = {"percent": "100"}
 EFFECTS = {

@@ -11,11 +11,12 @@ from contextlib import contextmanager
 import aiohttp
 import pytest
 import pytest_asyncio
-from network_lab import NetworkLab
-from pod_lab import Node, Pod
 
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.wire import PodRef
+
+from tests.unit.chaos.network_lab import NetworkLab
+from tests.unit.chaos.pod_lab import Node, Pod
 
 PORT = 8080
 SERVER = """

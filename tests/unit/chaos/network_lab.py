@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import msgspec
-from pod_lab import Node, Pod
 
 from faultlab_chaos.contract import wire
 from faultlab_chaos.contract.traffic import Arrival
@@ -16,6 +15,8 @@ from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.network import FAULT, probes
 from faultlab_operator.faults.network.resource import NetworkFault
 from faultlab_operator.faults.pods import PodAt
+
+from tests.unit.chaos.pod_lab import Node, Pod
 
 T = TypeVar("T")
 _uids = itertools.count()

@@ -13,6 +13,8 @@ from xml.etree import ElementTree
 
 import pytest
 
+from tests.support import ROOT
+
 HERE = Path(__file__).parent
 INSIDE = sorted(HERE.glob("inside_*.py"))
 NAMES = re.findall(r"^async def (test_\w+)", "".join(map(Path.read_text, INSIDE)), re.MULTILINE)
@@ -39,9 +41,9 @@ def outcomes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[str]]:
         "no:cacheprovider",
     ]
     # Inside an ordinary user is called root, whose default folder belongs to the real one.
-    command += [f"--rootdir={HERE}", f"--basetemp={folder / 'temporary'}", "--import-mode=prepend"]
+    command += [f"--confcutdir={HERE}", f"--basetemp={folder / 'temporary'}", "--import-mode=importlib"]
     command += [f"--junitxml={report}", *map(str, INSIDE)]
-    run = subprocess.run(command, cwd=HERE, capture_output=True, text=True, check=False, timeout=DEADLINE_S)
+    run = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False, timeout=DEADLINE_S)
     assert report.exists(), run.stdout + run.stderr
     complaints: dict[str, list[str]] = {}
     for case in ElementTree.parse(report).iter("testcase"):

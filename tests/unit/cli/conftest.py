@@ -1,9 +1,10 @@
 """The fixtures of the command line's tests."""
 
 import pytest
-from cli_cluster import Cluster
 
 from faultlab_cli.cluster import operator_pod
+
+from tests.unit.cli.cli_cluster import Cluster
 
 
 @pytest.fixture

@@ -12,7 +12,8 @@ from faultlab_cli import concepts
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
 
-ROOT = Path(__file__).parents[3]
+from tests.support import ROOT
+
 SHOWN_BY = {
     "raft-leader-partition": "distributed systems, partial failures, shared memory, Raft, leader, follower, "
     "candidate, leader election, RequestVote, majority quorum, random timeouts, split votes, term, "

@@ -16,6 +16,8 @@ from faultlab_cli.library import FAULTS, SCENARIOS, Shelf
 from faultlab_cli.main import app
 from faultlab_cli.runs.run import load_scenario
 
+from tests.support import ROOT
+
 NAME = "raft-leader-partition"
 
 
@@ -68,7 +70,7 @@ def test_the_list_has_a_sentence_for_each_and_show_prints_the_file(shelf: Shelf)
 def test_a_wheel_has_the_manifests_where_they_are_searched_for(
     shelf: Shelf, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    project = tomllib.loads((Path(__file__).parents[3] / "pyproject.toml").read_text())
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())
     wheel = project["tool"]["hatch"]["build"]["targets"]["wheel"]
     assert f"chaos/{shelf.plural}" in wheel["only-include"]
     installed = tmp_path / wheel["sources"][f"chaos/{shelf.plural}"]

@@ -4,7 +4,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from cli_cluster import Cluster
 from typer.testing import CliRunner
 
 from faultlab_cli.cluster.kube import Resource
@@ -13,6 +12,9 @@ from faultlab_cli.main import app
 from faultlab_cli.manifest_files import read_manifests
 from faultlab_cli.runs.overrides import vary
 from faultlab_kube.parsing import MAX_BYTES, MAX_DEPTH, MAX_VALUES, parse, parse_value
+
+from tests.support import ROOT
+from tests.unit.cli.cli_cluster import Cluster
 
 
 def aliases(first: str, template: str, levels: int = 9) -> str:
@@ -130,7 +132,7 @@ def test_an_endless_file_is_refused() -> None:
 
 
 def test_the_documented_limits_are_the_real_ones() -> None:
-    page = (Path(__file__).parents[3] / "docs/limits.md").read_text()
+    page = (ROOT / "docs/limits.md").read_text()
     for limit in (f"{MAX_BYTES >> 20} MiB", f"{MAX_VALUES:,}", f"{MAX_DEPTH} levels"):
         assert f"| {limit} |" in page
 

@@ -11,7 +11,9 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.outputs import check_file, check_folder, file_argument
 from faultlab_cli.simulated import run as simulation
 
-SCENARIO = Path(__file__).parents[3] / "chaos" / "scenarios" / "raft-leader-partition.yaml"
+from tests.support import ROOT
+
+SCENARIO = ROOT / "chaos" / "scenarios" / "raft-leader-partition.yaml"
 
 
 def test_a_place_that_can_be_written_is_left_as_it_was(tmp_path: Path) -> None:

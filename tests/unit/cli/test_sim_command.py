@@ -6,10 +6,10 @@ import msgspec
 import pytest
 from typer.testing import CliRunner, Result
 
-from faultlab.raft.simulation import MARKS, Outcome
-from faultlab.raft.simulation.case import case_of
-from faultlab.raft.simulation.rule_table import recorded
 from faultlab.sim.case import CASE_FILE
+from faultlab.systems.raft.simulation import MARKS, Outcome
+from faultlab.systems.raft.simulation.case import case_of
+from faultlab.systems.raft.simulation.rule_table import recorded
 from faultlab_cli import campaigns
 from faultlab_cli.errors import CliError
 from faultlab_cli.sim import app

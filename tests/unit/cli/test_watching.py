@@ -12,7 +12,6 @@ from typing import Any
 import httpx
 import msgspec
 import pytest
-from cli_cluster import Cluster, operator, proxied
 from rich.console import Console
 
 from faultlab.contract.observatory import (
@@ -38,6 +37,8 @@ from faultlab_cli.watching.screen import Clock, keyboard
 from faultlab_cli.watching.state import LabState, condition_of, in_namespace
 from faultlab_cli.watching.stream import Connection, Feed, follow, until_now
 from faultlab_cli.watching.words import QUIET_MS, MarkExtractor
+
+from tests.unit.cli.cli_cluster import Cluster, operator, proxied
 
 SYSTEM, LOAD, FAULT = "Kind/ns/demo", "LoadTest/ns/demo", "Cut/ns/cut-1"
 NOW_MS = 1_760_000_100_000

@@ -1,7 +1,6 @@
 """What Dockerfile, kind configuration, chart and doctor promise one another."""
 
 import re
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -10,7 +9,8 @@ import yaml
 import faultlab
 from faultlab_cli.doctor import programs
 
-ROOT = Path(__file__).parents[3]
+from tests.support import ROOT
+
 DOCKERFILE = (ROOT / "Dockerfile").read_text()
 KIND: dict[str, Any] = yaml.safe_load((ROOT / "charts/kind.yaml").read_text())
 KIND_VALUES: dict[str, Any] = yaml.safe_load((ROOT / "charts/kind-values.yaml").read_text())

@@ -3,14 +3,14 @@
 import json
 import re
 import subprocess
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 import faultlab
 
-ROOT = Path(__file__).parents[3]
+from tests.support import ROOT
+
 IMAGE = f"faultlab/faultlab:{faultlab.__version__}"
 SIZE_LIMIT_BYTES = 350_000_000
 PROGRAMS = ("faultlab-node", "faultlab-load", "faultlab-agent", "faultlab-operator")

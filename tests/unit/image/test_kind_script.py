@@ -11,13 +11,14 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from free_ports import free_port
 
 from faultlab import __version__
 from faultlab_cli.doctor.check import Answer, Machine
 from faultlab_cli.doctor.programs import program_checks
 
-ROOT = Path(__file__).parents[3]
+from tests.support import ROOT
+from tests.support.free_ports import free_port
+
 TOOLS = ("docker", "kind", "kubectl", "helm")
 NEEDED = (
     "bash",

@@ -9,8 +9,8 @@ import msgspec
 from faultlab.course import catalogue, play
 from faultlab.course.documents import SideBySide
 from faultlab.course.errors import CourseError
+from faultlab.course.experiments import ExperimentError, run_experiment
 from faultlab.course.run import Run, Value
-from faultlab.experiments import ExperimentError, run_experiment
 
 
 def call(target: str, values: str) -> str:

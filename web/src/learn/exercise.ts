@@ -9,11 +9,11 @@ import { command, inline, prose, pythonStatus } from "./parts.ts";
 import { PythonError } from "./python.ts";
 import { RunView } from "./run-view.ts";
 
-const CHECK = "faultlab.experiments.exercises.checking:check";
+const CHECK = "faultlab.course.exercises.checking:check";
 /** Python stops a loop by itself. This is for a single call that never returns. */
 const LIMIT_MS = 90_000;
 
-/** `Exercise` in faultlab/experiments/exercises/exercise.py. */
+/** `Exercise` in faultlab/course/exercises/exercise.py. */
 export interface Exercise {
   name: string;
   title: string;
@@ -26,7 +26,7 @@ export interface Exercise {
   source: string;
 }
 
-/** `Result` in faultlab/experiments/exercises/checking.py. */
+/** `Result` in faultlab/course/exercises/checking.py. */
 interface Result {
   outcome: "passed" | "disaster" | "error" | "unwritten";
   message: string;

@@ -5,7 +5,7 @@ import { count } from "../model/words.ts";
 import { el } from "../ui/dom.ts";
 import type { Picture, Scene } from "./picture.ts";
 
-/** `Progress` of workloads/faultlab/contract/keeper.py. */
+/** `Progress` of workloads/faultlab/contract/postgres.py. */
 export interface Progress {
   writes?: number;
   epoch?: string;

@@ -162,7 +162,7 @@ class Lesson(_Table, frozen=True, kw_only=True):
     picture: Picture
     seed: Annotated[int, Meta(ge=0)] = 1
     simulated: dict[str, Any] | None = None
-    """The experiment, which `faultlab.experiments` decodes. A lesson without one has recordings."""
+    """The experiment, which `faultlab.course.experiments` decodes. A lesson without one has recordings."""
     live: Live | None = None
     not_live: str = ""
     """Why only the simulator can do this, if there is no `live`."""

@@ -1,10 +1,7 @@
-"""Describes each system to the simulator, and imports it on demand."""
+"""Describes a system to the simulator."""
 
 from collections.abc import Callable, Mapping
-from importlib import import_module
 from typing import NamedTuple
-
-from faultlab.systems import SIMULATED
 
 from .campaign import RunSeed
 from .case import Case
@@ -23,9 +20,3 @@ class Simulation(NamedTuple):
     """The situations that many seeds must have been in, and what each means."""
     rules: tuple[str, ...]
     """The guards that can be switched off."""
-
-
-def simulation_of(system: str) -> Simulation:
-    """Returns the simulation of a system of the table `SIMULATED`."""
-    found: Simulation = import_module(f"faultlab.{SIMULATED[system]}.simulation").SIMULATION
-    return found

@@ -119,7 +119,7 @@ class Lessons:
             run = await asyncio.to_thread(recordings.load, lesson, settings)
         else:
             pairs = [f"{name}={spelled(value)}" for name, value in settings.items()]
-            run = await self._from_child("faultlab.experiments", lesson.name, seed, *pairs)
+            run = await self._from_child("faultlab.course.experiments", lesson.name, seed, *pairs)
         return _json(Played(run, play.outcome(lesson, run)))
 
     async def start(self, request: web.Request) -> web.Response:

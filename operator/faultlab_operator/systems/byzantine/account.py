@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple, TypeAlias, TypeVar
 
-from faultlab.contract.byzantine_quorums import safe_quorum, tolerated
+from faultlab.contract.byzantine import safe_quorum, tolerated
 from faultlab.contract.facts import Facts, with_facts
 from faultlab.contract.facts.byzantine import Acceptance, Decision, ProvenLie
 from faultlab.contract.lesson import Damage, Figure

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 from functools import partial
 from typing import Any, Final
 
-from faultlab.contract.byzantine_quorums import tolerated
+from faultlab.contract.byzantine import tolerated
 from faultlab_operator.common.formatting import names
 from faultlab_operator.systems.contract import LieEvidence, Statuses
 

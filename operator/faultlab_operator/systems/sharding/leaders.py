@@ -86,7 +86,7 @@ class ShardHistory:
     @cached_property
     def _writes_by_place(self) -> dict[str, WriteTimes]:
         # Its table of slots takes 1 MB, and the operator's own process judges nothing.
-        from faultlab.sharding.placement.space import Space
+        from faultlab.systems.sharding.placement.space import Space
 
         cures = {
             each.cure

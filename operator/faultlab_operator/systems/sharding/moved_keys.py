@@ -53,7 +53,7 @@ def movement(run: SystemRun) -> Movement | None:
     if not keys or None in before or None in after or count_before == count_after:
         return None
     # Its table of slots takes 1 MB, and the operator's own process judges nothing.
-    from faultlab.sharding.placement.space import Space
+    from faultlab.systems.sharding.placement.space import Space
 
     space = Space("slots", partitioning.get("hashFunction") or "crc16")
     slots = [space.slot(key.encode()) for key in keys]
@@ -80,7 +80,7 @@ def keys_moved(run: SystemRun) -> Measurement:
 
 def _owners(events: Sequence[RunEvent], *, moves: bool) -> list[str | None]:
     """Returns the node of each slot, at first or after all moves. A group of one never changes its node."""
-    from faultlab.sharding.placement.space import SLOTS
+    from faultlab.systems.sharding.placement.space import SLOTS
 
     groups: list[int | None] = [None] * SLOTS
     nodes: dict[int | None, str | None] = {}

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -19,7 +18,8 @@ from faultlab_embedded.support.kinds import RECORDS, TYPES
 from faultlab_operator.api import Scenario
 from faultlab_operator.scenario.manifests import system_manifest
 
-ROOT = Path(__file__).parents[4]
+from tests.support import ROOT
+
 GENERIC = {"ObjectMeta", "LabelSelector", "JSONSchemaProps"}
 """The API server handles these alike in every kind, which tests/parity compares."""
 ENVELOPE = {"apiVersion", "kind", "metadata", "status"}
@@ -134,7 +134,7 @@ def test_only_what_is_asked_for_in_vain_is_found(registry: Any, resource: str, t
 def own_objects() -> Iterator[Any]:
     """What `faultlab up` starts, what the operator renders, and what the library's scenarios bring along."""
     yield from (*lab.objects(), *lab.static_pods("http://localhost"))
-    for golden in (ROOT / "tests/unit/operator_render/golden").glob("*.yaml"):
+    for golden in (ROOT / "tests/unit/operator/children/golden").glob("*.yaml"):
         yield from yaml.load_all(golden.read_text(), yaml.CSafeLoader)
     for file in (ROOT / "chaos/scenarios").glob("*.yaml"):
         if "containers:" in file.read_text():

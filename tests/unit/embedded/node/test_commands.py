@@ -10,10 +10,11 @@ from typing import Any
 
 import pytest
 import yaml
-from captured_output import CapturedOutput
 
 from faultlab_kube.remote.channels import Channel
 from faultlab_kube.remote.client import ApiServer, PodName, RemoteError, attach, execute, listen
+
+from tests.support.captured_output import CapturedOutput
 
 pytestmark = pytest.mark.e2e
 Until = Callable[..., Any]

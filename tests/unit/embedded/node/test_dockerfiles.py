@@ -10,7 +10,8 @@ from faultlab_embedded.images.folders import files, recipe
 from faultlab_embedded.images.folders.registry import Folder
 from faultlab_embedded.images.folders.stage import Stage
 
-ROOT = Path(__file__).parents[4]
+from tests.support import ROOT
+
 FROM = "FROM python:3.12-slim\n"
 APP = f"{FROM}WORKDIR /app\nCOPY . .\n"
 LISTED = ("-r", "./requirements.txt")

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from programs import ETCD, REDIS
 from typer.testing import CliRunner
 
 from faultlab_cli.commands.images import app
@@ -21,7 +20,8 @@ from faultlab_embedded.images.resolver import Resolver
 from faultlab_embedded.images.versions import nearest, parse, tag_of
 from faultlab_embedded.world import down
 
-from .mirror import Mirror, serving
+from tests.support.programs import ETCD, REDIS
+from tests.unit.embedded.node.mirror import Mirror, serving
 
 TABLE = "shop: {images: [example.com/shop], package: shop, command: [shop]}"
 SHOP = "example.com/shop"

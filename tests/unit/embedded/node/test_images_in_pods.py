@@ -4,7 +4,8 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from programs import ETCD, REDIS, executable
+
+from tests.support.programs import ETCD, REDIS, executable
 
 Until = Callable[..., Any]
 slow = pytest.mark.extended

@@ -4,10 +4,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from parity.kubelet import assert_as_recorded
 
 from faultlab_cli.cluster.transport import http_client
 from faultlab_kube.kubeconfig import Configured
+
+from tests.parity.kubelet import assert_as_recorded
 
 pytestmark = pytest.mark.e2e
 

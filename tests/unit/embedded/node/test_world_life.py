@@ -33,6 +33,8 @@ from faultlab_embedded.world import (
 )
 from faultlab_embedded.world.home import Home
 
+from tests.support import ROOT
+
 pytestmark = pytest.mark.e2e
 Until = Callable[..., Any]
 Start = Callable[..., Any]
@@ -359,7 +361,7 @@ def test_api_refuses_a_wrong_token_and_serves_the_readme_example(home: Path, sta
     with pytest.raises(urllib.error.HTTPError, match="401"):
         api.call("GET", "/api/v1/pods")
 
-    readme = (Path(__file__).parents[4] / "embedded" / "README.md").read_text()
+    readme = (ROOT / "embedded" / "README.md").read_text()
     example = readme.partition("```python\n")[2].partition("```")[0]
     done = subprocess.run([sys.executable, "-c", example, home], capture_output=True, text=True, timeout=100)
     assert (done.returncode, done.stdout) == (0, "hello from a pod\n"), done.stderr

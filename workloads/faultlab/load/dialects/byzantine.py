@@ -9,7 +9,7 @@ from typing import Final
 
 import hiredis
 
-from faultlab.contract.byzantine_quorums import convincing
+from faultlab.contract.byzantine import convincing
 from faultlab.contract.load import LoadConfig
 from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects import faultlab

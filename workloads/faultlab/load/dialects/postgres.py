@@ -30,9 +30,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 import hiredis
 
-from faultlab.contract.keeper import UNREPLICATED as UNREPLICATED
 from faultlab.contract.load import ABORTS, LoadConfig, TransactionSettings
 from faultlab.contract.member import PeerAddress
+from faultlab.contract.postgres import UNREPLICATED as UNREPLICATED
 from faultlab.load.dialects.addresses import pod_name
 from faultlab.load.dialects.contract import (
     REFUSES_LOGIN,

@@ -1,0 +1,143 @@
+"""A QuorumStore's part of a report: why reads and writes fared as they did, and what the repairs moved."""
+
+from bisect import bisect_right
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from typing import Final
+
+from faultlab.contract.facts import with_facts
+from faultlab.contract.facts.stores import Repairs
+from faultlab.contract.lesson import Figure
+from faultlab_operator.common.formatting import counted, duration, seconds
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
+from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
+from faultlab_operator.systems.leaderless.checks import regressions, resurrections
+from faultlab_operator.systems.leaderless.overruled import Overruled, overruled_writes
+from faultlab_operator.systems.leaderless.resource import QuorumStoreSpec
+from faultlab_operator.systems.leaderless.tables import tables, tally_of
+from faultlab_operator.systems.replicas import is_about, partition_remark, siblings
+
+_FROZEN_NS: Final = NS_PER_S
+"""If no write took effect for so long at the end, that is worth a sentence."""
+
+
+def account(run: SystemRun) -> ReportSection:
+    """The remarks are the first two sentences that apply; those that explain damage come first."""
+    spec, tally = QuorumStoreSpec.model_validate(run.settings), tally_of(run)
+    overruled, concurrent, repairs = overruled_writes(run.operations), siblings(run), _Repaired(run)
+    story = (
+        *_dropped_on_arrival(overruled),
+        *_expired_tombstones(run, spec),
+        *_failed_writes_were_read(run),
+        *concurrent.remarks,
+        *partition_remark(run),
+    )
+    # Without hints it is the trees that repair, and not merely what the hints have left over.
+    by_trees = [] if spec.hints else [sentence.text for sentence in repairs.by_trees()]
+    quorums = list(_quorums(run, spec, any_stale=tally.stale_reads > 0))
+    figures = [*concurrent.figures, *repairs.figures(spec)]
+    if overruled.starts_ns:
+        count = len(overruled.starts_ns)
+        figures.insert(0, Figure("writesDroppedOnArrival", "Writes dropped on arrival", count, harm=True))
+    return ReportSection(
+        tables=tables(run, tally),
+        timed=(*repairs.by_hints(), *repairs.by_trees()),
+        story=(*story, *quorums),
+        headline=(*story, *by_trees, *quorums)[:2],
+        figures=tuple(figures),
+    )
+
+
+def _dropped_on_arrival(overruled: Overruled) -> Iterator[str]:
+    starts = overruled.starts_ns
+    if not starts:
+        return
+    yield (
+        f"From {seconds(starts[0])} on, the store acknowledged {counted(len(starts), 'write')} that it "
+        "dropped at once, because an earlier write had a later timestamp."
+    )
+    last = starts[bisect_right(starts, overruled.last_effective_ns) :]
+    if last and last[-1] - last[0] >= _FROZEN_NS:
+        yield f"No write at all took effect in the last {duration(last[-1] - last[0])} of the load."
+
+
+def _expired_tombstones(run: SystemRun, spec: QuorumStoreSpec) -> Iterator[str]:
+    """A read that is merely stale can return a deleted value too, so this needs one that came late enough."""
+    remembered_ns = round(spec.tombstones.ms * NS_PER_MS)
+    _, pairs = resurrections(run)
+    if any(read.start - delete.start > remembered_ns for delete, read in pairs):
+        yield (
+            f"Members forget a delete after {duration(remembered_ns)}. The old value on a copy that missed "
+            "it then looks like a write that the others lack."
+        )
+
+
+def _failed_writes_were_read(run: SystemRun) -> Iterator[str]:
+    """Explains the reads that went back from a value whose write was never acknowledged."""
+    if not is_about(run, "readsNeverGoBack", "readWentBack"):
+        return
+    _, pairs = regressions(run)
+    newer = {(read.key, read.result) for read, _ in pairs if isinstance(read.result, str)}
+    if not newer:
+        return
+    failed = sum(
+        op.f == "write" and op.outcome != "ok" and (op.key, op.value) in newer for op in run.operations
+    )
+    if failed:
+        yield (
+            "A write that misses its quorum is not undone: reads returned the values of "
+            f"{counted(failed, 'such write')}, and later reads of other copies did not."
+        )
+
+
+def _quorums(run: SystemRun, spec: QuorumStoreSpec, *, any_stale: bool) -> Iterator[str]:
+    """The trade between latency and freshness, where stale reads or degraded links make it show."""
+    overlap = spec.write_quorum + spec.read_quorum > spec.copies
+    waits = (
+        f"A write waits for {spec.write_quorum} of the {spec.copies} copies and a read for {spec.read_quorum}"
+    )
+    if any_stale and not overlap:
+        yield f"{waits}: that is fast, but a read can miss the latest write."
+    elif any_stale and spec.sloppy:
+        yield "Substitutes count towards a sloppy quorum, so a read can miss a write although W+R>N."
+    elif overlap and not any_stale and spec.copies > 1 and any(f.degraded_edges for f in run.fault_records):
+        yield f"{waits}: the two always share a copy, at the price of a round trip."
+
+
+class _Repaired:
+    """The sums of the members' reports of repairs."""
+
+    def __init__(self, run: SystemRun) -> None:
+        self._total: Counter[str] = Counter()
+        self._times: dict[str, list[int]] = defaultdict(list)
+        # Members go on comparing trees until they are deleted, so the count needs an end of its own.
+        end_ns = run.operations[-1].start if run.operations else 0
+        for event, repairs in with_facts(run.events, Repairs):
+            if event.time_ns is not None and event.time_ns <= end_ns:
+                for name, count in repairs.counts.items():
+                    self._total[name] += count
+                    self._times[name].append(event.time_ns)
+
+    def by_hints(self) -> Iterator[Sentence]:
+        if self._total["hints"]:
+            first, last = min(self._times["hints"]), max(self._times["hints"])
+            hints = counted(self._total["hints"], "hint")
+            text = f"Members delivered {hints} to the owners between {seconds(first)} and {seconds(last)}."
+            yield Sentence(last, text)
+
+    def by_trees(self) -> Iterator[Sentence]:
+        total = self._total
+        if total["keys"]:
+            yield Sentence(
+                max(self._times["keys"]),
+                f"Merkle trees found {counted(total['keys'], 'outdated copy', 'outdated copies')} "
+                f"({total['differingBytes']:,} bytes), for which members exchanged {total['recordBytes']:,} "
+                f"bytes of records and {total['hashBytes']:,} bytes of hashes.",
+            )
+
+    def figures(self, spec: QuorumStoreSpec) -> Iterator[Figure]:
+        """Only of the repair that the store relies on: others would push its latencies off the tiles."""
+        if spec.sloppy:
+            yield Figure("hintsDelivered", "Hints delivered", self._total["hints"])
+        if not spec.hints and spec.anti_entropy.ms:
+            yield Figure("copiesRepaired", "Copies repaired by Merkle trees", self._total["keys"])

@@ -1,0 +1,150 @@
+"""A MultiLeaderStore's part of a report: the conflicting writes, and what became of each."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final
+
+from faultlab.checker.consistency.steps import short
+from faultlab.contract.facts import with_facts
+from faultlab.contract.facts.common import ReplicaState
+from faultlab.contract.lesson import Damage, Figure
+from faultlab.contract.run import TableRecord
+from faultlab.history.operations import Operation
+from faultlab_operator.common.formatting import counted, names, seconds
+from faultlab_operator.systems.checks import Outcome, Violation
+from faultlab_operator.systems.contract import ReportSection, SystemRun
+from faultlab_operator.systems.multileader.conflicts import Fate, Resolution, fates
+from faultlab_operator.systems.multileader.counters import Counters, final_counters
+from faultlab_operator.systems.replicas import is_about, partition_remark, siblings
+
+MAX_ROWS: Final = 3000
+_OUTCOMES: Final[Mapping[Resolution, str]] = {
+    "won": "won",
+    "lost": "lost to a later one",
+    "kept": "kept as siblings",
+    "merged": "merged",
+}
+
+
+def account(run: SystemRun) -> ReportSection:
+    """Builds the sentences, a table by site, and a table of all conflicting writes."""
+    found, counters, concurrent = _fates(run), final_counters(run.operations), siblings(run)
+    counts = [] if counters is None else [_counted(counters)]
+    sides, delivery = list(partition_remark(run)), list(_delivery(run))
+    figures = list(concurrent.figures)
+    if counters is not None:
+        label = "Counter at the end" if counters.keys == 1 else "Sum of the counters at the end"
+        figures.append(Figure("counterTotal", label, counters.total))
+        figures.append(Figure("incrementsAcknowledged", "Increments acknowledged", counters.acknowledged))
+    conflicts, resolved, tables = "No site reported a conflicting write.", [], []
+    if found:
+        resolved.append(_resolved(found))
+        conflicts = f"{_conflicted(found)}."
+        tables += [_by_site(found), _each(run, found)]
+    # Every run on slow links has conflicts. Where it is about something else, they are left to the story.
+    if is_about(run, "noConflicts", "writesConflicted"):
+        remarks = [*sides, *counts, *(concurrent.remarks or resolved)]
+    else:
+        remarks = [*sides, *counts, *delivery]
+    return ReportSection(
+        story=(*sides, conflicts, *resolved, *concurrent.remarks, *counts, *delivery),
+        headline=tuple(remarks[:2]),
+        tables=tuple(tables),
+        figures=tuple(figures),
+    )
+
+
+def no_conflicts(run: SystemRun) -> Outcome:
+    """The proof is the first conflicting writes to one key."""
+    found, writes = _fates(run), sum(op.is_write and op.outcome == "ok" for op in run.operations)
+    figures = (Figure("writesConflicted", "Conflicting writes", len(found), harm=True),)
+    if not found:
+        return Outcome(writes, figures=figures)
+    operations = _operations(run, found)
+    first = [fate for fate in found if fate.write.key == found[0].write.key][:4]
+    proof = list(_operations(run, first).values())
+    onsets = sorted(op.start for fate in found if (op := operations.get(fate.write.timestamp)))
+    damage = Damage(len(found), "count", _conflicted(found), tuple(onsets))
+    message = f"{damage.clause}; the first was to {found[0].write.key} at {found[0].write.site}"
+    return Outcome(writes, Violation(message, proof, damage), figures)
+
+
+def _fates(run: SystemRun) -> list[Fate]:
+    return fates(run.events, run.settings.get("conflicts", "lastWriterWins"))
+
+
+def _operations(run: SystemRun, found: Sequence[Fate]) -> dict[int, Operation]:
+    """Finds these writes and their winners in the history, by timestamp. Those without a reply are absent."""
+    wanted = {write.timestamp for fate in found for write in (fate.write, fate.winner) if write}
+    return {op.version: op for op in run.operations if op.is_write and op.version and op.version in wanted}
+
+
+def _conflicted(found: Sequence[Fate]) -> str:
+    return f"{counted(len(found), 'write')} conflicted with a write at another site"
+
+
+def _resolved(found: Sequence[Fate]) -> str:
+    counts = Counter(fate.outcome for fate in found)
+    if counts["merged"] == len(found):
+        return "The sites merged all conflicting writes, so each of them counts."
+    if counts["kept"] == len(found):
+        return "The sites kept all conflicting writes as siblings."
+    clauses = []
+    for outcome, text in _OUTCOMES.items():
+        if count := counts[outcome]:
+            verb = "" if outcome in ("won", "lost") else "was " if count == 1 else "were "
+            clauses.append(f"{count:,} {verb}{text}")
+    return f"Of the conflicting writes, {names(clauses)}."
+
+
+def _counted(counters: Counters) -> str:
+    ended = "The counter ended at" if counters.keys == 1 else f"The {counters.keys:,} counters added up to"
+    unknown = f" and {counters.unknown:,} with an unknown outcome" if counters.unknown else ""
+    increments = counted(counters.acknowledged, "acknowledged increment")
+    return f"{ended} {counters.total:,} after {increments}{unknown}."
+
+
+def _delivery(run: SystemRun) -> Iterator[str]:
+    if run.settings.get("delivery") == "asItComes":
+        yield "Each site applies a write as soon as it arrives, even ahead of the writes that led to it."
+    elif any(state.behind for _, state in with_facts(run.events, ReplicaState)):
+        yield "Sites held writes back until the writes that led to them had arrived."
+
+
+def _by_site(found: Sequence[Fate]) -> TableRecord:
+    counts = Counter((fate.write.site, fate.outcome) for fate in found)
+    rows = tuple(
+        (site, *(f"{counts[site, outcome]:,}" for outcome in _OUTCOMES))
+        for site in sorted({site for site, _ in counts})
+    )
+    return TableRecord("Conflicting writes by site", ("conflicting writes of", *_OUTCOMES), rows)
+
+
+def _each(run: SystemRun, found: Sequence[Fate]) -> TableRecord:
+    shown = found[:MAX_ROWS]
+    operations = _operations(run, shown)
+    rows = []
+    for fate in shown:
+        op = operations.get(fate.write.timestamp)
+        when = (f"#{op.index}", seconds(op.start)) if op else ("-", "-")
+        rows.append((*when, fate.write.site, fate.write.key, _request(op), _fate(fate, operations)))
+    which = "each conflicting write" if shown == found else f"the first {MAX_ROWS:,} conflicting writes"
+    heads = ("operation", "at", "site", "key", "write", "outcome")
+    return TableRecord(f"What became of {which}", heads, tuple(rows), folded=True)
+
+
+def _request(op: Operation | None) -> str:
+    if op is None:
+        return "no reply in the history"
+    if op.f == "incr":
+        return f"incr to {op.result}"
+    value = op.value.get("value") if isinstance(op.value, dict) else op.value
+    return op.f if value is None else f"{op.f} {short(value)}"
+
+
+def _fate(fate: Fate, operations: Mapping[int, Operation]) -> str:
+    if fate.winner is not None:
+        op = operations.get(fate.winner.timestamp)
+        return f"lost to {f'#{op.index}' if op else 'a write'} of {fate.winner.site}"
+    verb = {"won": "won against", "kept": "kept beside", "merged": "merged with"}[fate.outcome]
+    return f"{verb} what {names(fate.rivals)} wrote"

@@ -1,0 +1,97 @@
+"""Reconciles a ReplicatedStore. The keepers decide who leads; the operator is only their power switch."""
+
+import logging
+from collections.abc import Mapping
+from typing import Final
+
+import aiohttp
+import msgspec
+
+from faultlab.contract.member import KEY_HEADER
+from faultlab.contract.postgres import Fence, KeeperStatus
+from faultlab.contract.run import MemberView
+from faultlab_operator.children.group_reconciler import GroupReconciler
+from faultlab_operator.children.status_types import ConditionValue
+from faultlab_operator.common.formatting import in_term, names
+from faultlab_operator.core import Key
+from faultlab_operator.resources.group import Group, GroupStatus, Member
+from faultlab_operator.services import Services
+from faultlab_operator.systems.postgres.plan import plan
+from faultlab_operator.systems.postgres.resource import ReplicatedStore
+
+log = logging.getLogger(__name__)
+
+_GRACE_S: Final = 1
+"""Not 0: that would delete the object at once, without the kubelet's word that the containers have ended."""
+_CONFIRM_WITHIN_S: Final = 2.0
+
+
+class ReplicatedStoreReconciler(GroupReconciler):
+    """Adds fencing, Kubernetes Events and the detection of several leaders to a group's reconciler."""
+
+    status_type = KeeperStatus
+
+    def __init__(self, services: Services) -> None:
+        super().__init__(services, ReplicatedStore, lambda store: plan(store.spec, store.metadata.name))
+        self._doomed: dict[Key, dict[Fence, dict[str, str]]] = {}
+        """For each open request, the uids of the pods to end. Their successors start as replicas."""
+
+    def _forget(self, key: Key) -> None:
+        super()._forget(key)
+        self._doomed.pop(key, None)
+
+    def _readiness(self, members: list[Member]) -> ConditionValue:
+        leaders = [member.name for member in members if member.leader == member.name]
+        if len(leaders) > 1:
+            advice = "delete the pod of the one whose writes are to be dropped"
+            return False, "SeveralLeaders", f"{names(leaders)} each take writes; {advice}"
+        return super()._readiness(members)
+
+    async def _act(
+        self, key: Key, group: Group, views: Mapping[str, MemberView], status: GroupStatus
+    ) -> None:
+        assert isinstance(group, ReplicatedStore)
+        uid = str(group.metadata.uid)
+        if status.leader and (status.leader, status.term) != (group.status.leader, group.status.term):
+            news = "Normal", "LeaderElected", f"{status.leader} leads{in_term(status.term)}"
+            await self._services.announce(key, news, uid=uid)
+        if group.spec.failover.mode != "fenced":
+            return
+        requests = {
+            view.status.fence: name
+            for name, view in views.items()
+            if view.reachable and isinstance(view.status, KeeperStatus) and view.status.fence
+        }
+        known = self._doomed.get(key, {})
+        self._doomed[key] = doomed = {fence: known[fence] for fence in requests if fence in known}
+        for fence, winner in requests.items():
+            if fence not in doomed:
+                members = [member for member in fence.members if member in views]
+                doomed[fence] = await self._end_pods(key, members)
+                message = f"ending the pod of {names(members)}, as {winner} asks{in_term(fence.term)}"
+                await self._services.announce(key, ("Warning", "Fencing", message), uid=uid)
+            if all(self._pod_uid(key, member) != pod for member, pod in doomed[fence].items()):
+                await self._confirm(key, winner, fence)
+
+    async def _end_pods(self, key: Key, members: list[str]) -> dict[str, str]:
+        pods = {member: uid for member in members if (uid := self._pod_uid(key, member))}
+        for member, uid in pods.items():
+            await self._services.kube.delete("Pod", key.namespace, member, uid=uid, grace_seconds=_GRACE_S)
+        return pods
+
+    def _pod_uid(self, key: Key, member: str) -> str | None:
+        pod = self._services.cache.get("Pod", key.namespace, member)
+        return None if pod is None else str(pod["metadata"]["uid"])
+
+    async def _confirm(self, key: Key, winner: str, fence: Fence) -> None:
+        """A confirmation that is lost is repeated at the next pass, as the request is still there."""
+        try:
+            async with self._services.http.post(
+                f"{self._services.members.admin_url(key, winner)}/fenced",
+                data=msgspec.json.encode(fence),
+                headers={KEY_HEADER: self._keys.proof(key)},
+                timeout=aiohttp.ClientTimeout(total=_CONFIRM_WITHIN_S),
+            ) as response:
+                response.raise_for_status()
+        except (aiohttp.ClientError, OSError, TimeoutError) as error:
+            log.warning("%s: cannot confirm the fencing to %s: %s", key, winner, error)

@@ -1,0 +1,122 @@
+"""What the course takes from a shop's real run. Pure."""
+
+import math
+from collections.abc import Iterator
+from itertools import islice
+from typing import Final
+
+import msgspec
+
+from faultlab.checker.books import Audit
+from faultlab.contract.facts import with_facts
+from faultlab.contract.facts.shop import Doubt, ModelCheckpoint, Resolution, SagaAction
+from faultlab.contract.shop import LOCKED, Books, short
+from faultlab.course.facts import shop as shop_facts
+from faultlab.course.run import Message, Value
+from faultlab.course.texts import duration
+from faultlab.history.operations import Operation
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
+from faultlab_operator.systems.course import CLIENTS, FinishedRun, Moment, Teaching
+from faultlab_operator.systems.shop import course_broker
+from faultlab_operator.systems.shop.history import has_role
+
+_LONG_READ_NS: Final = NS_PER_S
+
+
+def _facts(run: FinishedRun) -> dict[str, Value]:
+    facts = shop_facts.request_facts(run.operations, run.fault) | course_broker.facts(run)
+    facts |= shop_facts.report_facts(_reports(run)) | shop_facts.replay_facts(_model_states(run))
+    if audits := _audits(run):
+        facts |= shop_facts.book_facts(audits, run.operations, run.fault)
+    return facts
+
+
+def _audits(run: FinishedRun) -> list[Audit]:
+    """Every customer's books, or none: a part of them could hide the damage."""
+    books = {}
+    for each in run.operations:
+        if each.f == "read" and each.value is None and each.outcome == "ok":
+            books[each.key] = msgspec.convert(each.result, Books)
+    if any(each.key not in books for each in run.operations):
+        return []
+    return [Audit(str(customer), own) for customer, own in books.items()]
+
+
+def _reports(run: FinishedRun) -> list[shop_facts.Report]:
+    reports = []
+    for kind in (Doubt, Resolution, SagaAction):
+        for event, facts in with_facts(run.events, kind):
+            if event.time_ns is not None:
+                reports.append(shop_facts.Report(event.time_ns, event.type, facts))
+    return sorted(reports, key=lambda report: report.time_ns)
+
+
+def _model_states(run: FinishedRun) -> list[shop_facts.ModelState]:
+    """Those of the first projector: another's are no rebuilt ones."""
+    first = next((member for member in run.members if has_role(member, "projector")), None)
+    return [
+        shop_facts.ModelState(event.incarnation, facts.position, facts.digest)
+        for event, facts in with_facts(run.events, ModelCheckpoint)
+        if event.subject == first
+    ]
+
+
+def _moments(run: FinishedRun) -> Iterator[Moment]:
+    """The first time since the fault that a customer met each of the things that the facts count."""
+    since_ns = run.fault[0] if run.fault else 0
+    placed = shop_facts.placements(run.operations)
+    reads = [read for read in shop_facts.customers_reads(run.operations) if (read.completed or 0) > since_ns]
+    half_done = (
+        _reply(read, f"A customer sees her order {short(order)} reserved, and not paid.", "reserved")
+        for read in reads
+        for order in shop_facts.half_done_in(read)
+        if read.result[order] == "reserved"
+    )
+    missing = (
+        _reply(read, f"A customer has placed {order}, and her list of orders lacks it.", f"without {order}")
+        for read in reads
+        for order in map(short, shop_facts.own_orders_missing(read, placed))
+    )
+    slow = (
+        _reply(
+            read, f"A customer gets her list of orders after {duration(took_ns / NS_PER_MS)}.", "her orders"
+        )
+        for read in reads
+        if (took_ns := (read.completed or 0) - read.start) >= _LONG_READ_NS
+    )
+    blocked = (
+        _reply(each, "A customer's request fails: a row that it needs is locked.", "error")
+        for each in run.operations
+        if LOCKED in (each.error or "") and each.start > since_ns
+    )
+    for kind in (half_done, missing, slow, blocked):
+        yield from islice(kind, 1)
+    yield from _longest_doubt(run)
+    yield from course_broker.moments(run)
+
+
+def _longest_doubt(run: FinishedRun) -> Iterator[Moment]:
+    """Its first and last report. The short doubts of other orders would look like its end."""
+    began = {doubt.order: event for event, doubt in reversed(list(with_facts(run.events, Doubt)))}
+    ended = {resolution.order: event for event, resolution in with_facts(run.events, Resolution)}
+
+    def length_ns(order: str) -> float:
+        return (ended[order].time_ns or 0) - (began[order].time_ns or 0) if order in ended else math.inf
+
+    if order := max(began, key=length_ns, default=None):
+        for event in filter(None, (began[order], ended.get(order))):
+            yield Moment(event.time_ns or 0, f"{event.message}.")
+
+
+def _reply(request: Operation, text: str, label: str) -> Moment:
+    arrow = Message(source=request.last_member or "", target=CLIENTS, label=label)
+    return Moment(request.completed or request.start, text, (arrow,))
+
+
+TEACHING = Teaching(
+    facts=_facts,
+    moments=_moments,
+    caption=course_broker.caption,
+    hidden=course_broker.hidden,
+    retold=(*Doubt.EVENTS, *Resolution.EVENTS),
+)

@@ -1,0 +1,57 @@
+"""What the course shows of a shop's broker in a real run: who has read how much, and what never arrived."""
+
+from collections.abc import Iterator
+
+from faultlab.contract.facts import with_facts
+from faultlab.contract.facts.shop import OffsetJump, Work
+from faultlab.contract.shop import SERVICES
+from faultlab.course.run import Value
+from faultlab_operator.common.formatting import counted
+from faultlab_operator.systems.course import FinishedRun, Moment
+from faultlab_operator.systems.shop.history import has_role
+
+
+def facts(run: FinishedRun) -> dict[str, Value]:
+    """`orders_misread` is absent if the run had no read model to check."""
+    jumps = [
+        jump
+        for event, jump in with_facts(run.events, OffsetJump)
+        if has_role(event.subject or "", "projector")
+    ]
+    found: dict[str, Value] = {
+        "orders_accepted": sum(op.f == "order" and op.outcome == "ok" for op in run.operations),
+        "events_missed": sum(max(jump.got - jump.wanted, 0) for jump in jumps),
+    }
+    if run.violated("readModelsAgree") is not None:
+        found["orders_misread"] = round(run.figure("ordersMisread") or 0)
+    return found
+
+
+def moments(run: FinishedRun) -> Iterator[Moment]:
+    """The outcome, which only the final read shows."""
+    found = facts(run)
+    end_ns = max(operation.completed or operation.start for operation in run.operations)
+    accepted = counted(int(found["orders_accepted"]), "accepted order")
+    if run.violated("ordersFinished") is not None:
+        unfinished = round(run.figure("ordersUnfinished") or 0)
+        yield Moment(
+            end_ns, f"In the end, of {accepted}, the shop has left {unfinished or 'none'} unfinished."
+        )
+    if (misread := found.get("orders_misread")) is not None:
+        yield Moment(end_ns, f"In the end, of {accepted}, the read model has {misread or 'none'} wrong.")
+
+
+def caption(run: FinishedRun, member: str, at_ns: int) -> str:
+    """How many messages a service has taken from the broker."""
+    own = [(event, work) for event, work in with_facts(run.events, Work) if event.subject == member]
+    if not own:
+        return ""
+    return f"{sum(work.taken for event, work in own if (event.time_ns or 0) <= at_ns):,} received"
+
+
+def hidden(run: FinishedRun) -> list[str]:
+    """The databases, unless a fault hits them."""
+    hit = {pod for fault in run.faults if not fault.record.cut_edges for pod in fault.record.pods or ()}
+    hit |= {member for fault in run.faults for member in fault.record.cut_off}
+    spared = [member for member in run.members if member not in hit]
+    return [member for member in spared if any(has_role(member, f"{each}-db") for each in SERVICES)]

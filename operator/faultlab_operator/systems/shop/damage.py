@@ -1,0 +1,244 @@
+"""The size of each of a shop's anomalies: a `Damage` if it occurred, and its figures in any case. Pure.
+
+A figure has the same name whatever `transactions` is, so that the three ways can be compared.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final, NamedTuple
+
+from faultlab.checker.books import BOOKS
+from faultlab.contract.lesson import Damage, Figure, Unit
+from faultlab.contract.shop import FINAL
+from faultlab.history.operations import Operation
+from faultlab_operator.common.formatting import counted, dollars, duration, names
+from faultlab_operator.common.times import NS_PER_MS
+from faultlab_operator.systems.shop import sightings
+from faultlab_operator.systems.shop.history import ShopRun
+from faultlab_operator.systems.shop.losses import balances
+from faultlab_operator.systems.shop.onsets import onsets
+
+
+class Cost(NamedTuple):
+    damage: Damage
+    """Meaningful only if the check is violated."""
+    figures: tuple[Figure, ...]
+
+
+def _were(count: int, noun: str) -> str:
+    return f"{counted(count, noun)} {'was' if count == 1 else 'were'}"
+
+
+def _harm(name: str, label: str, value: float, unit: Unit = "count") -> Figure:
+    return Figure(name, label, value, unit, harm=True)
+
+
+def _of_orders(shop: ShopRun, orders: Iterable[str], clause: str, *figures: Figure) -> Cost:
+    """The damage to these orders, whose size is the first figure."""
+    when = tuple(onsets(shop, orders).values())
+    return Cost(Damage(figures[0].value, figures[0].unit, clause, when), figures)
+
+
+def _of_moments(times_ns: Iterable[int], clause: str, *figures: Figure) -> Cost:
+    return Cost(Damage(figures[0].value, figures[0].unit, clause, tuple(sorted(times_ns))), figures)
+
+
+def wrongly_charged(shop: ShopRun) -> Figure:
+    amount = sum(each.overcharged for each in balances(shop))
+    return _harm("dollarsWronglyCharged", "Wrongly charged", amount, "dollars")
+
+
+def _given_away(shop: ShopRun) -> Figure:
+    amount = sum(each.given_away for each in balances(shop))
+    return _harm("dollarsGivenAway", "Given away by the shop", amount, "dollars")
+
+
+def gone_wrong(shop: ShopRun) -> Figure:
+    return _harm("ordersGoneWrong", "Orders gone wrong", len(shop.orders_that_break(*BOOKS)))
+
+
+def money(shop: ShopRun) -> Cost:
+    over = [each for each in balances(shop) if each.overcharged]
+    under = [each for each in balances(shop) if each.undercharged]
+    charged, given = wrongly_charged(shop), _given_away(shop)
+    orders, clauses = {each.order for each in (*over, *under)}, []
+    if over:
+        customers = len({each.customer for each in over})
+        clauses.append(f"{_were(customers, 'customer')} wrongly charged {dollars(charged.value)}")
+    if under:
+        clauses.append(f"the shop gave away {dollars(given.value)} in goods and refunds")
+    if clauses:
+        return _of_orders(shop, orders, names(clauses), *((charged, given) if over else (given, charged)))
+    # The ledgers are right, so a violation lies in the accounts themselves.
+    off = sum(abs(audit.books.spent - audit.owed()) for audit in shop.audits)
+    clause = f"the customers' accounts are off by {dollars(off)}"
+    return Cost(Damage(off, "dollars", clause), (charged, given))
+
+
+def stock(shop: ShopRun) -> Cost:
+    wrong = [each for each in balances(shop) if each.miscounted_units]
+    totals = max((abs(each.books.units_taken - each.books.units_shipped) for each in shop.audits), default=0)
+    units = sum(each.miscounted_units for each in wrong) or totals
+    clause = f"inventory is wrong about {counted(units, 'unit')} of stock"
+    figure = _harm("unitsMiscounted", "Units of stock miscounted", units)
+    return _of_orders(shop, (each.order for each in wrong), clause, figure)
+
+
+def paid_or_shipped(shop: ShopRun) -> Cost:
+    unshipped = [each for each in balances(shop) if each.charges > 0 >= each.parcels]
+    unpaid = [each for each in balances(shop) if each.parcels > 0 >= each.charges]
+    clauses = []
+    if unshipped:
+        amount = dollars(sum(each.overcharged for each in unshipped))
+        clauses.append(f"{_were(len(unshipped), 'order')} paid ({amount}) and not shipped")
+    if unpaid:
+        amount = dollars(sum(each.undercharged for each in unpaid))
+        clauses.append(f"{_were(len(unpaid), 'order')} shipped and not paid ({amount})")
+    orders = [each.order for each in (*unshipped, *unpaid)]
+    figure = _harm("ordersOnlyPaidOrShipped", "Orders only paid or only shipped", len(orders))
+    return _of_orders(shop, orders, " and ".join(clauses), figure, wrongly_charged(shop))
+
+
+def unfinished(shop: ShopRun) -> Cost:
+    orders = shop.orders_that_break("ordersFinished")
+    # Otherwise some have ended, but with effects that do not fit their end.
+    how = "unfinished" if all(shop.state_of(order) not in FINAL for order in orders) else "half done"
+    clause = f"{len(orders):,} of {counted(len(shop.placements), 'order')} stayed {how}"
+    return _of_orders(shop, orders, clause, _harm("ordersUnfinished", "Orders left unfinished", len(orders)))
+
+
+def repeated(shop: ShopRun) -> Cost:
+    repeats: dict[str, list[int]] = {}
+    for audit in shop.audits:
+        for (_, effect), count in audit.counts.items():
+            if count > 1:
+                repeats.setdefault(effect, []).append(count)
+    clauses = [
+        f"{_were(len(counts), 'order')} {effect} {'twice' if max(counts) == 2 else 'more than once'}"
+        for effect, counts in sorted(repeats.items())
+    ]
+    orders = shop.orders_that_break("effectsOnce")
+    figure = _harm("ordersWithRepeatedStep", "Orders with a repeated step", len(orders))
+    return _of_orders(shop, orders, names(clauses) if clauses else "", figure, _given_away(shop))
+
+
+def without_order(shop: ShopRun) -> Cost:
+    orders = shop.orders_that_break("effectsHaveOrders")
+    clause = f"services acted on {counted(len(orders), 'order')} that the orders service does not have"
+    figure = _harm("ordersInvented", "Orders acted on but never stored", len(orders))
+    return _of_orders(shop, orders, clause, figure)
+
+
+def broken_answers(shop: ShopRun) -> Cost:
+    orders = shop.orders_that_break("answersKept")
+    clause = f"customers were told something untrue about {counted(len(orders), 'order')}"
+    return _of_orders(
+        shop, orders, clause, _harm("answersBroken", "Orders with an untrue answer", len(orders))
+    )
+
+
+OF_BOOKS: Final[dict[str, Callable[[ShopRun], Cost]]] = {
+    "effectsOnce": repeated,
+    "effectsHaveOrders": without_order,
+    "shippedIfPaid": paid_or_shipped,
+    "moneyConserved": money,
+    "ordersFinished": unfinished,
+    "stockConserved": stock,
+    "answersKept": broken_answers,
+}
+
+
+def books(shop: ShopRun) -> Cost:
+    """The number of orders that went wrong, and the most specific thing that happened to them."""
+    orders, figures = shop.orders_that_break(*BOOKS), (gone_wrong(shop), wrongly_charged(shop))
+    clause = f"{len(orders):,} of {counted(len(shop.placements), 'order')} went wrong"
+    if name := next((name for name in BOOKS if shop.problems[name]), None):
+        specific = OF_BOOKS[name](shop).damage
+        if shop.orders_that_break(name) == orders:
+            return Cost(specific, figures)
+        if name == "shippedIfPaid":  # A second count of orders would read as further orders.
+            specific = money(shop).damage
+        clause = f"{clause} and {specific.clause}"
+    return _of_orders(shop, orders, clause, *figures)
+
+
+def _first_times(seen: Iterable[tuple[Operation, str]]) -> list[int]:
+    """When each order was first seen."""
+    first: dict[str, int] = {}
+    for read, order in seen:
+        first.setdefault(order, read.start)
+    return list(first.values())
+
+
+def half_done(shop: ShopRun) -> Cost:
+    times = _first_times(sightings.half_done_reads(shop))
+    figure = _harm("ordersSeenHalfDone", "Orders seen half done", len(times))
+    return _of_moments(times, f"customers saw {counted(len(times), 'order')} half done", figure)
+
+
+def progress_unknown(shop: ShopRun) -> Cost:
+    found = list(sightings.uninformed_reads(shop))
+    times = _first_times((read, order) for read, order, _ in found)
+    longest = duration(max((delay_ns for _, _, delay_ns in found), default=0))
+    clause = f"{counted(len(times), 'order')} still showed as pending up to {longest} after the first step"
+    return _of_moments(
+        times, clause, _harm("ordersProgressUnknown", "Orders with hidden progress", len(times))
+    )
+
+
+def blocked(shop: ShopRun) -> Cost:
+    waited, doubts = sightings.blocked(shop), sightings.lasting_doubts(shop)
+    # A request's trouble began when the holder of its lock got stuck, whatever other fault came later.
+    times = [
+        next((doubt.began_ns for doubt in doubts if doubt.is_open_at(each.start)), each.start)
+        for each in waited
+    ]
+    return _of_moments(
+        times,
+        f"{_were(len(waited), 'request')} blocked by a locked row and failed",
+        _harm("requestsBlocked", "Requests blocked", len(waited)),
+        _harm("blockedMs", "Time with a request blocked", _covered_ns(waited) / NS_PER_MS, "ms"),
+    )
+
+
+def _covered_ns(operations: Sequence[Operation]) -> int:
+    """The time in which at least one of the operations, which are ordered by start, was under way."""
+    total_ns = until_ns = 0
+    for each in operations:
+        end_ns = each.completed or each.start
+        total_ns += max(end_ns - max(each.start, until_ns), 0)
+        until_ns = max(until_ns, end_ns)
+    return total_ns
+
+
+def own_order_missing(shop: ShopRun) -> Cost:
+    missing = list(sightings.forgetful_reads(shop))
+    longest = duration(max((read.start - (placed.end or 0) for read, placed in missing), default=0))
+    reads = counted(len(missing), "read")
+    clause = f"{reads} lacked the customer's own order, up to {longest} after it was accepted"
+    figure = _harm("readsWithoutOwnOrder", "Reads without the customer's own order", len(missing))
+    return _of_moments((read.start for read, _ in missing), clause, figure)
+
+
+def wrong_read_model(shop: ShopRun) -> Cost:
+    orders = shop.orders_that_break("readModelsAgree")
+    clause = f"a read model stayed wrong about {len(orders):,} of {counted(len(shop.orders), 'order')}"
+    # An order's last change is the event that the projector missed or misread.
+    times = (shop.time_of(shop.orders[order].changed_us) for order in orders)
+    return _of_moments(times, clause, _harm("ordersMisread", "Orders wrong in a read model", len(orders)))
+
+
+def repeated_mails(shop: ShopRun) -> Cost:
+    """A mail has no time, so no fault can be blamed."""
+    counts = Counter(count for audit in shop.audits for count in audit.books.mails.values() if count > 1)
+    often = "twice" if counts.keys() == {2} else "more than once"
+    clause = f"{_were(counts.total(), 'confirmation')} mailed {often}"
+    return _of_moments((), clause, _harm("mailsRepeated", "Confirmations mailed again", counts.total()))
+
+
+def differing_replays(shop: ShopRun) -> Cost:
+    pairs = list(sightings.replayed(shop))
+    times = [replay.time_ns for original, replay in pairs if original.facts.digest != replay.facts.digest]
+    positions = f"{len(times):,} of {counted(len(pairs), 'position')}"
+    figure = _harm("replayDifferences", "Positions at which a replay differed", len(times))
+    return _of_moments(times, f"a rebuilt read model differed from the original at {positions}", figure)

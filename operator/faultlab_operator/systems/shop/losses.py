@@ -1,0 +1,63 @@
+"""What each order cost its customer or the shop, counted as they would count it. Pure.
+
+An order's price is no measure of that: a piano that payments declines costs nobody anything, however long
+its row stays pending.
+"""
+
+from typing import NamedTuple
+
+from faultlab.checker.books import Audit
+from faultlab_operator.systems.shop.history import ShopRun
+
+
+class Balance(NamedTuple):
+    """One order's effects, less their compensations."""
+
+    order: str
+    customer: str
+    price: int
+    units: int
+    reservations: int
+    charges: int
+    parcels: int
+
+    @property
+    def overcharged(self) -> int:
+        """The dollars that the customer paid and did not owe: she owes the price once, for a parcel."""
+        return max(self.charges - (self.parcels > 0), 0) * self.price
+
+    @property
+    def undercharged(self) -> int:
+        """The dollars that she owes and has not paid, or got back twice."""
+        return max((self.parcels > 0) - self.charges, 0) * self.price
+
+    @property
+    def given_away(self) -> int:
+        """The dollars that the shop lost: `undercharged`, and the price of every parcel after the first."""
+        return self.undercharged + max(self.parcels - 1, 0) * self.price
+
+    @property
+    def miscounted_units(self) -> int:
+        """By how much inventory is wrong about the shelves, in either direction."""
+        return abs(self.reservations - self.parcels) * self.units
+
+
+def balances(shop: ShopRun) -> list[Balance]:
+    """One for each order that has had an effect."""
+    return [
+        _balance(audit, order, units)
+        for audit in shop.audits
+        for order, units in {entry.order: entry.units for entry in audit.books.ledger}.items()
+    ]
+
+
+def _balance(audit: Audit, order: str, units: int) -> Balance:
+    return Balance(
+        order,
+        audit.customer,
+        audit.prices[order],
+        units,
+        reservations=audit.net(order, "reserved"),
+        charges=audit.net(order, "charged"),
+        parcels=audit.net(order, "shipped"),
+    )

@@ -1,0 +1,203 @@
+"""The sentences that show a run's lesson where its damage does not: how it came about, or was averted. Pure.
+
+They neither state the damage nor name the fault, which the lesson does before them.
+"""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from faultlab.checker.books import BOOKS
+from faultlab.contract.facts.shop import OffsetJump, ResumedSagas, SagaAction
+from faultlab.contract.shop import FINAL, SERVICES, short
+from faultlab_operator.common.formatting import counted, duration, names
+from faultlab_operator.systems.shop import sightings, timeline
+from faultlab_operator.systems.shop.history import ShopRun, has_role
+from faultlab_operator.systems.shop.onsets import onsets
+from faultlab_operator.systems.shop.speed import speeds
+from faultlab_operator.systems.shop.weaknesses import culprit
+
+
+class Remark(NamedTuple):
+    text: str
+    order: str | None = None
+    """The order that shows it best."""
+
+
+def remarks(shop: ShopRun) -> list[Remark]:
+    """The most telling first: what broke, what the scenario asks about, what the members had to do.
+
+    Where nothing of that kind happened, the lesson lies in what the fault cost in time.
+    """
+    if not shop.books_balance:
+        return list(_damage(shop))
+    found = [*_doubts(shop), *_isolation(shop), *_read_models(shop), *_recoveries(shop)]
+    return found or [*_latencies(shop), *_compensations(shop)]
+
+
+def _damage(shop: ShopRun) -> Iterator[Remark]:
+    weakness = culprit(shop)
+    if weakness is not None:
+        yield Remark(weakness.explanation)
+    # The first victim of the most specific rule, which is also the order that the checks give as evidence.
+    name = next(name for name in BOOKS if shop.problems[name])
+    if order := next(iter(onsets(shop, shop.orders_that_break(name))), None):
+        yield Remark(_fate(shop, order), order)
+
+
+def _fate(shop: ShopRun, order: str) -> str:
+    """`o0-31 was reserved, charged, shipped and shipped again, and is confirmed.`"""
+    effects = [entry.effect for entry in shop.ledger.get(order, ())]
+    steps = [
+        f"{effect} again" if effect in effects[:index] else effect for index, effect in enumerate(effects)
+    ]
+    state = shop.state_of(order)
+    text = f"Order {short(order)} was {names(steps)}" if steps else f"Order {short(order)} had no effect"
+    if state is None:
+        text += ", and the orders service has no trace of it"
+    else:
+        text += f", and is {state}" if state in FINAL else f", and is still {state}"
+    if shop.placements[order].outcome == "info":
+        text += "; its customer never got a definite answer"
+    return f"{text}."
+
+
+def _doubts(shop: ShopRun) -> Iterator[Remark]:
+    doubts = sightings.lasting_doubts(shop)
+    if not doubts:
+        return
+    longest, text = doubts[0], timeline.describe_doubt(shop, doubts[0])
+    if longest.resolution is not None:
+        text += f". The decision took more than {duration(round(longest.length_ns))}"
+    yield Remark(f"{text}.", longest.order)
+    if shop.asks_about("noLockTimeouts", "blocked"):
+        yield from _other_failures(shop)
+    endings: dict[bool, str] = {}
+    for doubt in doubts:
+        if doubt.resolution is not None:
+            endings.setdefault(doubt.resolution.facts.committed, timeline.transaction_name(shop, doubt))
+    clauses = [
+        f"{name} was committed, as the log had its commit"
+        if committed
+        else f"{name} was aborted, as the log had nothing on it"
+        for committed, name in endings.items()
+    ]
+    if clauses:
+        yield Remark(f"The coordinator's log decided, not the votes: {'; '.join(clauses)}.")
+
+
+def _other_failures(shop: ShopRun) -> Iterator[Remark]:
+    """The chart shows all failures alike, and blocking may be the smaller part of them."""
+    failed = [each for each in (*shop.placements.values(), *shop.cancellations) if each.outcome != "ok"]
+    blocked = {each.index for each in sightings.blocked(shop)}
+    others = [each for each in failed if each.index not in blocked]
+    if not blocked or len(others) <= len(blocked):
+        return
+    text = (
+        f"The other {len(others):,} of the {len(failed):,} failed orders and cancellations had other causes"
+    )
+    outages = [start for service in SERVICES for start, _ in shop.faults_on(f"{service}-db")]
+    if outages and 2 * sum((each.completed or each.start) >= min(outages) for each in others) > len(others):
+        text += "; most came after a database had gone down, and every order needs all four"
+    yield Remark(f"{text}.")
+
+
+def _isolation(shop: ShopRun) -> Iterator[Remark]:
+    """Every saga shows these a little, so each is told only if the scenario asks about it."""
+    if shop.asks_about("ordersIsolated", "halfDoneSeen"):
+        seen = dict.fromkeys(order for _, order in sightings.half_done_reads(shop))
+        if undone := [order for order in seen if shop.state_of(order) == "rejected"]:
+            text = f"No lock hides the time between two steps: {len(undone):,} of the orders seen half done"
+            yield Remark(f"{text} failed later and had to be compensated.", undone[0])
+        if seen:
+            yield from _compensations(shop)
+    worst = max(sightings.uninformed_reads(shop), key=lambda found: found[2], default=None)
+    if worst and shop.asks_about("progressKnown", "progressUnknown") and not shop.settings.has_coordinator:
+        text = "In a choreography nobody keeps an order's state: only the services' databases together could"
+        yield Remark(f"{text} tell where {short(worst[1])} was.", worst[1])
+
+
+def _read_models(shop: ShopRun) -> Iterator[Remark]:
+    if not shop.settings.read_model:
+        return
+    wrong = shop.problems["readModelsAgree"]
+    if wrong and shop.settings.messages == "queue":
+        yield from _queue_forgets(shop, wrong[0].order)
+    for gap in shop.reports("MessagesMissed", OffsetJump)[:1]:
+        yield Remark(timeline.describe_gap(gap), wrong[0].order if wrong else None)
+    if fixed := [new for _, new in timeline.changed_projections(shop) if new.facts.projection == "correct"]:
+        cancelled = next((order for order in shop.orders if shop.state_of(order) == "cancelled"), None)
+        text = (
+            f"{names(sorted({each.member for each in fixed}))} had a bug that ignored cancellations. "
+            "After the fix, each new projector read the whole log again from its start."
+        )
+        yield Remark(text, cancelled)
+    pairs = list(sightings.replayed(shop))
+    if pairs and all(original.facts.digest == replay.facts.digest for original, replay in pairs):
+        text = "A new projector read the log again from its start, and had the same read model as its"
+        yield Remark(f"{text} predecessor at {counted(len(pairs), 'earlier position')}.")
+    if not wrong:
+        missing = next(sightings.forgetful_reads(shop), None)
+        asked = missing is not None and shop.asks_about("ownOrdersSeen", "ownOrderMissing")
+        order = missing[1].value["order"] if missing and asked else None
+        yield Remark(f"{'The read model was only behind. ' if asked else ''}{models_right(shop)}", order)
+
+
+def models_right(shop: ShopRun) -> str:
+    which = "each projector's" if len(shop.audits[0].books.read_models) > 1 else "the projector's"
+    return f"In the end {which} read model was right about all {len(shop.orders):,} orders."
+
+
+def _queue_forgets(shop: ShopRun, order: str | None) -> Iterator[Remark]:
+    starts = [each.subject or "" for each in shop.run.events if each.type == "Started"]
+    projectors = [member for member in starts if has_role(member, "projector")]
+    consequences = []
+    if len(set(projectors)) > 1:
+        consequences.append("each projector gets only a part of the events")
+    if len(projectors) > len(set(projectors)):
+        consequences.append("a new projector cannot read the past again")
+    if consequences:
+        text = "A queue hands each message to one consumer and then drops it"
+        yield Remark(f"{text}, so {' and '.join(consequences)}.", order)
+
+
+def _recoveries(shop: ShopRun) -> Iterator[Remark]:
+    for late in shop.reports("LateStepIgnored", SagaAction)[:1]:
+        order, action = late.facts.order, late.facts.action
+        text = f"The compensation of {short(order)} overtook its step, and left a note in the database"
+        yield Remark(
+            f"{text}. When {late.member} came to {action}, it found the note and did nothing.", order
+        )
+    if row := timeline.latest_row(shop):
+        yield Remark(timeline.describe_late_row(row.facts), row.facts.order)
+    duplicates = shop.reports("DuplicateIgnored", SagaAction)
+    if resumed := shop.reports("SagasResumed", ResumedSagas):
+        orders = {order for each in resumed for order in each.facts.commands}
+        repeated = [each.facts.order for each in duplicates if each.facts.order in orders]
+        text = (
+            f"The orchestrator found {counted(len(orders), 'unfinished order')} in its log, and sent the last"
+        )
+        yield Remark(f"{text} command of each again.", repeated[-1] if repeated else min(orders))
+    if duplicates:
+        text = (
+            f"Inboxes recognized {counted(len(duplicates), 'repeated message')}, so no step happened twice."
+        )
+        yield Remark(text, duplicates[-1].facts.order)
+
+
+def _latencies(shop: ShopRun) -> Iterator[Remark]:
+    for speed in speeds(shop)[-1:]:
+        if not shop.run.faults or speed.answer_ns is None or speed.finish_ns is None:
+            return
+        when = speed.period.capitalize()
+        if shop.settings.transactions == "saga":
+            text = f"{when} a customer had her answer after {duration(speed.answer_ns)}, and the saga"
+            yield Remark(f"{text} confirmed her order after {duration(speed.finish_ns)} (medians).")
+        else:
+            text = f"{when} a customer waited {duration(speed.answer_ns)} (the median), because her answer"
+            yield Remark(f"{text} comes only once the whole order is done.")
+
+
+def _compensations(shop: ShopRun) -> Iterator[Remark]:
+    if undone := [order for order in shop.ledger if shop.state_of(order) == "rejected"]:
+        text = f"{counted(len(undone), 'order')} failed after the first step"
+        yield Remark(f"{text}; compensations undid every step that had been done.", undone[0])

@@ -1,0 +1,105 @@
+"""How fast a shop answered and finished its orders, before the faults and during them. Pure."""
+
+from collections.abc import Iterator, Sequence
+from statistics import median
+from typing import Final, NamedTuple
+
+from faultlab.contract.lesson import Figure
+from faultlab.contract.run import TableRecord
+from faultlab.contract.shop import FINAL
+from faultlab_operator.common.formatting import duration
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
+from faultlab_operator.systems.shop.history import ShopRun
+
+_BASELINE_NS: Final = 5 * NS_PER_S
+
+
+class Speed(NamedTuple):
+    """The orders of one period. Latencies are medians, counted from when the customer was due to order."""
+
+    period: str
+    offered_per_s: float
+    finished_per_s: float
+    """Only the period's own orders count, so that a backlog from before cannot make it exceed the offer."""
+    answer_ns: int | None
+    finish_ns: int | None
+    """Until the order was confirmed."""
+    throughput_per_s: float
+    """All orders that were finished in the period, whenever they had been placed."""
+
+
+def speeds(shop: ShopRun) -> list[Speed]:
+    """Before the first fault and from then until the last heal; without faults, the whole run."""
+    placed, faults = list(shop.placements.values()), shop.run.faults
+    start_ns = placed[0].start + NS_PER_S  # Connections are opened in the first second.
+    periods = {"no fault": (start_ns, placed[-1].start)}
+    if faults:
+        onset_ns = faults[0][0]
+        periods = {
+            "before the fault": (max(start_ns, onset_ns - _BASELINE_NS), onset_ns),
+            "during the fault": (onset_ns, max(end for _, end in faults)),
+        }
+    return [_speed(shop, name, *span) for name, span in periods.items() if span[1] > span[0]]
+
+
+def _speed(shop: ShopRun, period: str, start_ns: int, end_ns: int) -> Speed:
+    own = finished = all_finished = 0
+    answer_times, confirm_times = [], []
+    for order, placed in shop.placements.items():
+        finished_ns = _finished_ns(shop, order)
+        in_time = finished_ns is not None and start_ns <= finished_ns < end_ns
+        all_finished += in_time
+        if not start_ns <= placed.due < end_ns:
+            continue
+        own += 1
+        finished += in_time
+        if placed.outcome == "ok":
+            answer_times.append(placed.latency or 0)
+        if finished_ns is not None and shop.state_of(order) == "confirmed":
+            confirm_times.append(finished_ns - placed.due)
+    length_s = (end_ns - start_ns) / NS_PER_S
+    latencies = _median(answer_times), _median(confirm_times)
+    return Speed(period, own / length_s, finished / length_s, *latencies, all_finished / length_s)
+
+
+def _finished_ns(shop: ShopRun, order: str) -> int | None:
+    """When an order was first confirmed or rejected: by its answer, or else by the books."""
+    placed, row = shop.placements[order], shop.orders.get(order)
+    if placed.result in FINAL:
+        return placed.completed
+    if row is None:
+        return None
+    if row.state in ("cancelling", "cancelled"):  # The row no longer says when it was confirmed.
+        shipped = [entry.at_us for entry in shop.ledger.get(order, ()) if entry.effect == "shipped"]
+        return shop.time_of(shipped[0]) if shipped else None
+    return shop.time_of(row.changed_us) if row.state in FINAL else None
+
+
+def _median(values: Sequence[int]) -> int | None:
+    return round(median(values)) if values else None
+
+
+def speed_table(periods: Sequence[Speed]) -> TableRecord:
+    rows = tuple(
+        (
+            each.period,
+            f"{each.offered_per_s:.1f}",
+            f"{each.finished_per_s:.1f}",
+            *("-" if latency is None else duration(latency) for latency in (each.answer_ns, each.finish_ns)),
+        )
+        for each in periods
+    )
+    heads = ("", "placed/s", "of these, finished in the period", "answered after", "confirmed after")
+    return TableRecord("Orders a second, with median latencies", heads, rows)
+
+
+def speed_figures(periods: Sequence[Speed]) -> Iterator[Figure]:
+    """Those of the last period: during the faults, if there were any."""
+    for speed in periods[-1:]:
+        when = "" if speed.period == "no fault" else f" {speed.period}"
+        yield Figure("ordersFinishedPerSecond", f"Orders finished{when}", speed.finished_per_s, "perSecond")
+        if speed.answer_ns is not None:
+            yield Figure("orderAnswerMs", f"Median time to answer{when}", speed.answer_ns / NS_PER_MS, "ms")
+        if speed.finish_ns is not None:
+            label = f"Median time to finish an order{when and ' placed'}{when}"
+            yield Figure("orderConfirmMs", label, speed.finish_ns / NS_PER_MS, "ms")

@@ -1,0 +1,72 @@
+"""The tables of a shop's audit: the books, and the damage. Pure."""
+
+from collections import Counter
+from collections.abc import Iterator
+
+from faultlab.checker.books import BOOKS
+from faultlab.contract.run import TableRecord
+from faultlab.contract.shop import FINAL
+from faultlab_operator.common.formatting import counted, dollars, number
+from faultlab_operator.systems.shop.history import ShopRun
+from faultlab_operator.systems.shop.losses import Balance, balances
+
+
+def books(shop: ShopRun) -> TableRecord:
+    """Each row has two amounts that must be equal. The last differs whenever any order went wrong."""
+    totals = shop.audits[0].books
+    paid = sum(audit.books.spent for audit in shop.audits)
+    shipped = sum(each.parcels * each.price for each in balances(shop))
+    confirmed = sum(row.state == "confirmed" for row in shop.orders.values())
+    parcels = sum(each.parcels for each in balances(shop))
+    wrong = shop.orders_that_break(*BOOKS)
+    placed = len(shop.placements.keys() | wrong)
+    sides = (
+        ("money", paid, "paid", shipped, "shipped"),
+        ("stock", totals.units_taken, "units off the shelves", totals.units_shipped, "units shipped"),
+        ("parcels", confirmed, "orders confirmed", parcels, "parcels"),
+        ("orders", placed, "placed", placed - len(wrong), "done once, or not at all"),
+    )
+    rows = []
+    for name, left, left_is, right, right_is in sides:
+        write = dollars if name == "money" else number
+        difference = "none" if left == right else write(abs(left - right))
+        rows.append((name, f"{write(left)} {left_is}", f"{write(right)} {right_is}", difference))
+    return TableRecord("The books at the end", ("", "this", "must equal this", "difference"), tuple(rows))
+
+
+def _money_lost(balance: Balance) -> Iterator[tuple[str, int]]:
+    yield "charged more than once" if balance.parcels > 0 else "charged, and not shipped", balance.overcharged
+    yield "shipped, and not paid" if balance.charges == 0 else "refunded too often", balance.undercharged
+    yield "shipped more than once", balance.given_away - balance.undercharged
+
+
+def damage(shop: ShopRun) -> TableRecord:
+    """An order can be in several rows. Only money that somebody lost is given in dollars."""
+    money: dict[str, list[int]] = {}
+    units: dict[str, list[int]] = {}
+    for each in balances(shop):
+        for kind, amount in _money_lost(each):
+            if amount:
+                money.setdefault(kind, []).append(amount)
+        if each.miscounted_units:
+            kind = (
+                "reserved, and not shipped" if each.reservations > each.parcels else "in stock, but not there"
+            )
+            units.setdefault(kind, []).append(each.miscounted_units)
+    rows = [(kind, number(len(each)), dollars(sum(each))) for kind, each in money.items()]
+    rows += [(kind, number(len(each)), counted(sum(each), "unit")) for kind, each in units.items()]
+    rows += [(kind, number(count), "") for kind, count in Counter(_loose_ends(shop)).most_common()]
+    return TableRecord("The damage", ("", "orders", "cost"), tuple(rows))
+
+
+def _loose_ends(shop: ShopRun) -> Iterator[str]:
+    for _ in shop.orders_that_break("effectsHaveOrders"):
+        yield "acted on, but unknown to the orders service"
+    for order, row in shop.orders.items():
+        if row.state == "cancelling":
+            yield "cancellation never finished"
+        elif row.state not in FINAL:
+            accepted = order in shop.placements and shop.placements[order].outcome == "ok"
+            yield "accepted, and never finished" if accepted else "never finished; no definite answer"
+    for _ in shop.orders_that_break("answersKept"):
+        yield "not what its customer was told"

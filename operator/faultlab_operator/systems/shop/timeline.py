@@ -1,0 +1,140 @@
+"""Tells what a shop's members reported, each sentence with its time. Pure."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from faultlab.contract.facts.shop import Doubt, LateRow, ModelCheckpoint, OffsetJump, ResumedSagas, SagaAction
+from faultlab.contract.shop import SERVICES, short
+from faultlab_operator.common.formatting import counted, names, seconds
+from faultlab_operator.systems.contract import Sentence
+from faultlab_operator.systems.shop.history import Report, ShopRun, has_role
+from faultlab_operator.systems.shop.sightings import LastingDoubt, lasting_doubts
+
+_MOST_NAMED: Final = 3
+
+
+def timeline(shop: ShopRun) -> tuple[Sentence, ...]:
+    return (*_doubts(shop), *_sagas(shop), *_messages(shop), *_replacements(shop))
+
+
+def _step(report: Report[SagaAction]) -> str:
+    return f"{report.facts.action} {short(report.facts.order)}"
+
+
+def transaction_name(shop: ShopRun, doubt: LastingDoubt) -> str:
+    """A customer only cancels an order that has been committed, so a doubt after that is about cancelling."""
+    cancelled = any(each.start < doubt.began_ns for each in shop.cancellations_of(doubt.order))
+    return f"the cancellation of {short(doubt.order)}" if cancelled else short(doubt.order)
+
+
+def describe_doubt(shop: ShopRun, doubt: LastingDoubt) -> str:
+    """Who could not decide, and what stayed locked. Without a full stop."""
+    members = sorted({report.member for report in doubt.reports})
+    who = "All four services" if len(members) == len(SERVICES) else names(members)
+    name = transaction_name(shop, doubt)
+    text = f"{who} had voted yes on {name} and heard no decision, so could neither commit nor abort"
+    placed = shop.placements.get(doubt.order)
+    item = f' for the item "{placed.value["item"]}"' if placed else ""
+    rows = {"stock": f"the stock row{item}", "accounts": "the customer's account"}
+    tables = {table for report in doubt.reports for table in report.facts.tables}
+    locked = " and ".join(row for table, row in rows.items() if table in tables)
+    return f"{text}; {locked} stayed locked" if locked else text
+
+
+def _doubts(shop: ShopRun) -> Iterator[Sentence]:
+    survived = {each.facts.order: each for each in reversed(shop.reports("StillPrepared", Doubt))}
+    for doubt in lasting_doubts(shop)[:_MOST_NAMED]:
+        name = transaction_name(shop, doubt)
+        yield Sentence(doubt.began_ns, f"{describe_doubt(shop, doubt)}.")
+        if report := survived.get(doubt.order):
+            text = f"When {report.member} reached its database again, {name} was still prepared there."
+            yield Sentence(report.time_ns, text)
+        if end := doubt.resolution:
+            logged, result = ("a commit", "committed") if end.facts.committed else ("nothing", "aborted")
+            text = f"At {seconds(end.time_ns)} {name} was {result}: its coordinator had logged {logged}."
+            yield Sentence(end.time_ns, text)
+
+
+def _sagas(shop: ShopRun) -> Iterator[Sentence]:
+    for resumed in shop.reports("SagasResumed", ResumedSagas):
+        steps = [f"{action} {short(order)}" for order, action in resumed.facts.commands.items()]
+        listed = names(steps if len(steps) <= _MOST_NAMED else [*steps[:_MOST_NAMED], "others"])
+        text = f"{resumed.member} read its log, and sent each unfinished saga's last command again: {listed}."
+        yield Sentence(resumed.time_ns, text)
+    if timeouts := shop.reports("StepTimedOut", SagaAction):
+        first = timeouts[0]
+        text = f"{first.member} gave up waiting for {counted(len(timeouts), 'step')} and compensated"
+        yield Sentence(first.time_ns, f"{text}, beginning with {_step(first)}.")
+    for report in shop.reports("CompensatedEarly", SagaAction)[:1]:
+        text = f"{report.member} was asked to {_step(report)} before the step that this undoes"
+        yield Sentence(report.time_ns, f"{text}, and left a note for that step.")
+    for report in shop.reports("LateStepIgnored", SagaAction)[:1]:
+        text = f"{report.member} was about to {_step(report)}, saw that it had been compensated already"
+        yield Sentence(report.time_ns, f"{text}, and did nothing.")
+
+
+def latest_row(shop: ShopRun) -> Report[LateRow] | None:
+    """The outbox row that most others overtook.
+
+    Neighbours swap places all the time, and so do the steps that a worker does at once. Neither counts.
+    """
+    rows = []
+    for row in shop.reports("CommittedLate", LateRow):
+        usual = 1 if has_role(row.member, "orders") else shop.settings.concurrency
+        if _overtaken_by(row) > usual:
+            rows.append(row)
+    return max(rows, key=_overtaken_by, default=None)
+
+
+def _overtaken_by(late: Report[LateRow]) -> int:
+    return late.facts.after - late.facts.number
+
+
+def describe_late_row(row: LateRow) -> str:
+    return (
+        f"Outbox row {row.number:,} ({short(row.order)}) was still unsent after row {row.after:,} had been "
+        "sent; the relay found it because it asks for all unsent rows."
+    )
+
+
+def describe_gap(report: Report[OffsetJump]) -> str:
+    offsets = f"offset {report.facts.wanted:,} and got {report.facts.got:,}"
+    return f"{report.member} asked its log for {offsets}: the log had dropped the messages in between."
+
+
+def _messages(shop: ShopRun) -> Iterator[Sentence]:
+    duplicates = shop.reports("DuplicateIgnored", SagaAction)
+    first = {(each.member, each.facts.action): each for each in reversed(duplicates)}
+    for report in first.values():
+        text = f"{report.member} was asked again to {_step(report)}, found the message in its inbox"
+        yield Sentence(report.time_ns, f"{text}, and did nothing.")
+    if late := latest_row(shop):
+        yield Sentence(late.time_ns, describe_late_row(late.facts))
+    for jump in shop.reports("MessagesMissed", OffsetJump)[:_MOST_NAMED]:
+        yield Sentence(jump.time_ns, describe_gap(jump))
+    for jump in shop.reports("LogTruncated", OffsetJump)[:_MOST_NAMED]:
+        offsets = f"offset {jump.facts.wanted:,}, and found a new message at {jump.facts.got:,}"
+        text = f"{jump.member} had read its log up to {offsets}: the log had lost its tail"
+        yield Sentence(jump.time_ns, f"{text}, so the reader went on from there.")
+
+
+def changed_projections(shop: ShopRun) -> list[tuple[Report[ModelCheckpoint], Report[ModelCheckpoint]]]:
+    """The last checkpoint of each projector whose code was replaced, with the first of its successor."""
+    latest: dict[str, Report[ModelCheckpoint]] = {}
+    changes = []
+    for report in shop.reports("ModelAt", ModelCheckpoint):
+        before = latest.get(report.member)
+        if before is not None and before.facts.projection != report.facts.projection:
+            changes.append((before, report))
+        latest[report.member] = report
+    return changes
+
+
+def _replacements(shop: ShopRun) -> Iterator[Sentence]:
+    for old, new in changed_projections(shop):
+        text = (
+            f"{old.member} had applied at least {counted(old.facts.position, 'event')} with the projection "
+            f"{old.facts.projection}. Its replacement read the log again from the start, with the projection "
+            f"{new.facts.projection}."
+        )
+        yield Sentence(new.time_ns, text)

@@ -1,0 +1,502 @@
+"""Processes that are told another time: by their own clocks, while their neighbours' go on, and true again by
+itself."""
+
+import ctypes
+import json
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from urllib.request import urlopen
+
+import pytest
+
+from faultlab_chaos.agent.containers import Container
+from faultlab_chaos.contract.wire import ClockInjection, InjectionState, PodRef, ProcessInjection
+from faultlab_chaos.errors import ContainerNotFound, KernelRefused
+from faultlab_chaos.injectors.clock import old_go, placement, probe, shifting
+from faultlab_chaos.injectors.clock.injector import ClockInjector
+from faultlab_chaos.injectors.clock.probe import Clocks, Seen
+from faultlab_chaos.injectors.process.injector import ProcessInjector
+from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.tracing import memory
+from faultlab_chaos.tracing.architectures import NATIVE, UNSUPPORTED
+from faultlab_chaos.tracing.holds import Holder, state_of
+from faultlab_chaos.tracing.processes import started_ticks
+from faultlab_chaos.tracing.vdso import is_writable, vdso_of
+
+from tests.support.free_ports import free_ports
+from tests.support.programs import ETCD, REDIS, executable
+
+pytestmark = pytest.mark.skipif(bool(UNSUPPORTED), reason=f"clocks can only be shifted {UNSUPPORTED}")
+POD = PodRef("lab", "demo-0", "embedded://demo-0")
+HOUR_MS = 3_600_000
+TELLS = """
+import subprocess, sys, time
+child = None
+for line in sys.stdin:
+    if line == "exec\\n":
+        child = subprocess.Popen([sys.executable, "-ISc", sys.argv[1], sys.argv[1]],
+                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    if line == "spin\\n":
+        least, before = 0, time.monotonic_ns()
+        for _ in range(2_000_000):
+            now = time.monotonic_ns()
+            least, before = min(least, now - before), now
+        print(least, flush=True)
+    elif line == "child\\n":
+        child.stdin.write(b"now\\n"); child.stdin.flush()
+        print(child.stdout.readline().decode().strip(), flush=True)
+    else:
+        print(time.time(), time.monotonic(), flush=True)
+"""
+AGENT = """
+import time
+from faultlab_chaos.agent.containers import Container
+from faultlab_chaos.contract.wire import ClockInjection, PodRef
+from faultlab_chaos.injectors.clock.injector import ClockInjector
+from faultlab_chaos.tracing.processes import started_ticks
+class Pods:
+    def find(self, pods):
+        return dict.fromkeys(pods, Container("demo-0", {process}, started_ticks({process})))
+agent = ClockInjector(Pods(), 15)
+agent.apply("lab", [{jump}])
+print("shifted", flush=True)
+time.sleep(60)
+"""
+DYING_TRACERS = """
+import os, sys
+from faultlab_chaos.tracing import processes, tracee, tracer, vdso
+from faultlab_chaos.tracing.effects.process import Pause
+process, ptrace = int(sys.argv[1]), tracee.ptrace
+own = vdso.vdso_of(process)
+def dying(request, *arguments, **named):
+    global steps
+    result = ptrace(request, *arguments, **named)
+    steps -= request not in (tracee.PEEK, tracee.POKE)
+    if not steps:
+        os.kill(os.getpid(), 9)
+    return result
+tracee.ptrace = dying
+for steps in range(1, 100):
+    if not os.fork():
+        holder = tracer.Tracer(process, processes.started_ticks(process), print)
+        holder.configure([Pause(process)])
+        while not holder.all_stopped:
+            holder.step()
+        scratch = own.address + vdso.scratch_in(own.image)
+        holder.edit({"process": process, "map": (1 << 40) + (steps << 16), "scratch": scratch})
+        os._exit(0)
+    print(os.wait()[1], flush=True)
+    if not sys.stdin.readline():
+        break
+"""
+CORRECTED = """
+import sys
+reader = {"__name__": "reader"}
+exec(open(%r).read(), reader)
+told = reader["true_ns"]
+def true_ns(clock):
+    now = told(clock)
+    return now if clock else now + now %% 1_000_000_000 // 200
+reader["true_ns"] = true_ns
+reader["main"]()
+"""
+"""Looks at clocks while a time service speeds up the true wall clock by 5000 ppm, up to 5 ms."""
+
+
+@pytest.fixture
+def strict_kernel(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """As with CONFIG_PROC_MEM_FORCE_PTRACE: the agent's own writes respect page protection."""
+
+    def write(process: int, address: int, content: bytes) -> None:
+        buffer, vector = ctypes.create_string_buffer(content), ctypes.c_ulong * 2
+        local, remote = vector(ctypes.addressof(buffer), len(content)), vector(address, len(content))
+        if ctypes.CDLL(None).process_vm_writev(process, local, 1, remote, 1, 0) != len(content):
+            raise KernelRefused("read-only memory")
+
+    monkeypatch.setattr(memory, "write", write)
+    is_writable.cache_clear()
+    yield
+    is_writable.cache_clear()
+
+
+class Program:
+    """A process that tells the time by its own clocks."""
+
+    def __init__(self) -> None:
+        self.process = subprocess.Popen(
+            [sys.executable, "-ISc", TELLS, TELLS], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
+        self.shift()
+
+    def shift(self, ask: str = "now") -> tuple[float, float]:
+        """How far its wall clock and its monotonic clock are ahead, in seconds, at the least: 0 for what it
+        may have told truly, however long the answer took."""
+        before = time.time(), time.monotonic()
+        reading = self.read_clocks(ask)
+        after = time.time(), time.monotonic()
+        wall, monotonic = (
+            max(0.0, each - latest) + min(0.0, each - earliest)
+            for each, earliest, latest in zip(reading, before, after, strict=True)
+        )
+        return wall, monotonic
+
+    def read_clocks(self, ask: str = "now") -> tuple[float, float]:
+        """What both clocks say."""
+        self.ask(ask)
+        wall, monotonic = map(float, self.answer().split())
+        return wall, monotonic
+
+    def ask(self, what: str) -> None:
+        assert self.process.stdin is not None
+        self.process.stdin.write(what.encode() + b"\n")
+        self.process.stdin.flush()
+
+    def answer(self) -> bytes:
+        assert self.process.stdout is not None
+        return self.process.stdout.readline()
+
+
+class Pods:
+    """What finds containers: here each is a process of the test's own."""
+
+    def __init__(self) -> None:
+        self.processes: dict[str, int] = {}
+
+    def _container(self, name: str) -> Container:
+        process = self.processes[name]
+        return Container(name, process, started_ticks(process))
+
+    def find(self, pods: Collection[PodRef]) -> dict[PodRef, Container | ContainerNotFound]:
+        return {pod: self._container(pod.name) for pod in pods}
+
+    def running(self) -> Iterator[Container]:
+        yield from map(self._container, self.processes)
+
+
+@pytest.fixture
+def started() -> Iterator[Callable[..., subprocess.Popen[bytes]]]:
+    """Ends what a test starts."""
+    processes: list[subprocess.Popen[bytes]] = []
+
+    def start(process: subprocess.Popen[bytes]) -> subprocess.Popen[bytes]:
+        processes.append(process)
+        return process
+
+    yield start
+    for process in processes:
+        process.kill()
+        process.communicate()
+
+
+@pytest.fixture
+def program(started: Callable[..., object]) -> Program:
+    made = Program()
+    started(made.process)
+    return made
+
+
+@contextmanager
+def injector(*processes: int) -> Iterator[ClockInjector]:
+    pods = Pods()
+    pods.processes = {f"demo-{i}": process for i, process in enumerate(processes)}
+    made = ClockInjector(pods, PATIENCE_S)  # type: ignore[arg-type]
+    made.tidy()
+    try:
+        yield made
+    finally:
+        made.close()
+
+
+def one(states: list[InjectionState]) -> InjectionState:
+    (state,) = states
+    return state
+
+
+def near(*seconds: float) -> object:
+    """An hour may be short by as long as an answer took."""
+    return pytest.approx(seconds, abs=0.001 if not any(seconds) else 2)
+
+
+def test_a_wall_clock_jumps_for_one_container_alone_and_is_true_again_when_it_ends(
+    program: Program, started: Callable[..., object]
+) -> None:
+    neighbour = Program()
+    started(neighbour.process)
+    jump = ClockInjection("f", 60_000, (POD,), jump_ms=-HOUR_MS)
+    with injector(program.process.pid) as agent:
+        assert one(agent.apply("lab", [jump])).applied
+        assert program.shift() == near(-3600, 0)
+        assert neighbour.shift() == near(0, 0)
+        state = one(agent.active())
+        assert (state.applied, state.message) == (True, "")
+        assert agent.apply("lab", []) == []
+        assert program.shift() == near(0, 0)
+        assert agent.active() == []
+    assert placement.installed(vdso_of(program.process.pid)) is None
+
+
+@pytest.mark.usefixtures("strict_kernel")
+def test_where_only_a_tracer_may_write_code_pages_are_mapped_once_and_renewals_stop_nothing(
+    program: Program, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    process, addresses = program.process.pid, set()
+    with injector(process) as agent:
+        for name in ("f", "g"):
+            jump = ClockInjection(name, 60_000, (POD,), jump_ms=HOUR_MS)
+            assert one(agent.apply("lab", [jump])).message == ""
+            with monkeypatch.context() as patched:
+                patched.delattr(Holder, "still")
+                assert one(agent.apply("lab", [jump])).message == ""
+            assert one(agent.active()).message == ""
+            assert program.shift() == near(3600, 0)
+            patch = placement.installed(vdso_of(process))
+            assert patch is not None
+            addresses.add(patch.address)
+        agent.undo()
+    assert len(addresses) == 1
+    assert vdso_of(process).image == placement.trampoline().pristine
+
+
+@pytest.mark.usefixtures("strict_kernel")
+def test_mapping_pages_neither_wakes_a_paused_process_nor_loses_its_signals(program: Program) -> None:
+    process = program.process.pid
+    pause = Holder(PATIENCE_S).hold(Container(POD.name, process, started_ticks(process)), 60_000)
+    try:
+        program.process.send_signal(signal.SIGUSR1)
+        with injector(process) as agent:
+            assert one(agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])).applied
+        assert state_of(process) == "t"
+    finally:
+        pause.end()
+    assert pause._worker._process.returncode == 0, "a tracer that is killed may take a signal with it"
+    assert program.process.wait(PATIENCE_S) == -signal.SIGUSR1
+
+
+def test_a_process_survives_the_death_of_its_tracer_at_every_step_of_mapping(program: Program) -> None:
+    command = [sys.executable, "-c", DYING_TRACERS, str(program.process.pid)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as tracers:
+        assert tracers.stdin is not None
+        assert tracers.stdout is not None
+        deaths = 0
+        while tracers.stdout.readline() == b"9\n":
+            deaths += 1
+            assert program.shift() == near(0, 0)
+            assert f"SigBlk:\t{0:016}" in Path(f"/proc/{program.process.pid}/status").read_text()
+            tracers.stdin.write(b"\n")
+    assert deaths >= 20
+
+
+def test_a_shift_is_seen_while_a_time_service_corrects_the_true_clock(
+    program: Program, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    script = tmp_path / "reader.py"
+    script.write_text(CORRECTED % str(probe.READER))
+    monkeypatch.setattr(probe, "READER", script)
+    with injector(program.process.pid) as agent:
+        agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])
+        assert [one(agent.active()).message for _ in range(3)] == [""] * 3
+
+
+def test_a_shifted_clock_is_corrected_with_the_true_one_and_a_frozen_one_is_not(
+    program: Program, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    true = shifting._from_monotonic
+
+    def correct(seconds: int) -> None:
+        monkeypatch.setattr(shifting, "_from_monotonic", lambda clock: true(clock) + seconds * 1_000_000_000)
+
+    with injector(program.process.pid) as agent:
+        jump = ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)
+        agent.apply("lab", [jump])
+        correct(-100)
+        agent.apply("lab", [jump])
+        assert program.shift() == near(3500, 0)
+        frozen = ClockInjection("g", 60_000, (POD,), drift_ppm=-1_000_000)
+        agent.apply("lab", [frozen])
+        reading, _ = program.read_clocks()
+        correct(100)
+        agent.apply("lab", [frozen])
+        assert program.read_clocks()[0] == reading
+
+
+def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
+    program: Program, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    drift = ClockInjection("f", 60_000, (POD,), drift_ppm=5000)
+    with injector(program.process.pid) as agent:
+        agent.apply("lab", [drift])
+        vdso = vdso_of(program.process.pid)
+        with Holder(PATIENCE_S).still(Container(POD.name, vdso.process, started_ticks(vdso.process))) as hold:
+            originals = placement.trampoline().originals
+            hold.write(vdso.process, {vdso.address + at: code for at, code in originals.items()})
+        assert one(agent.active()).message == "its wall clock is not shifted"
+        sped_up = Clocks(wall=Seen(0, 5000), monotonic=Seen(0, 0))
+        monkeypatch.setattr(
+            probe.ClockProbe, "read_clocks", lambda _, processes: dict.fromkeys(processes, sped_up)
+        )
+        assert one(agent.active()).message == "its wall clock is not shifted"
+
+
+def test_a_shift_ends_with_its_lease_though_its_agent_was_killed_and_a_later_one_goes_on_with_it(
+    program: Program,
+) -> None:
+    jump = ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)
+    code = AGENT.format(process=program.process.pid, jump=jump)
+    with subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE) as killed:
+        assert killed.stdout is not None
+        assert killed.stdout.readline() == b"shifted\n"
+        killed.kill()
+    with injector(program.process.pid) as later:
+        assert one(later.active()).applied
+        assert one(later.apply("lab", [jump])).applied
+        assert (one(later.active()).id, one(later.active()).pod) == ("f", POD)
+        assert program.shift() == near(3600, 0)
+        later.apply("lab", [ClockInjection("f", 100, (POD,), jump_ms=HOUR_MS)])
+    time.sleep(0.1)  # The lease.
+    assert program.shift() == near(0, 0)
+
+
+def test_a_fast_monotonic_clock_keeps_what_it_gained_and_never_runs_back(program: Program) -> None:
+    fast = ClockInjection("f", 60_000, (POD,), monotonic=True, wall=False, drift_ppm=1_000_000)
+    with injector(program.process.pid) as agent:
+        before = time.monotonic()
+        agent.apply("lab", [fast])
+        assert one(agent.active()).applied
+        time.sleep(0.25)
+        program.ask("spin")
+        time.sleep(0.05)
+        agent.apply("lab", [])
+        most = time.monotonic() - before + 0.005
+        assert int(program.answer()) == 0
+        _, gained = program.shift()
+        assert 0 < gained < most
+        assert agent.active() == []
+        agent.apply("lab", [ClockInjection("g", 60_000, (POD,), jump_ms=HOUR_MS)])
+        wall, kept = program.shift()
+        assert (wall, kept) == near(3600, gained)
+        assert kept > 0
+
+
+def test_a_frozen_clock_is_paused_also_for_what_the_container_starts_later(program: Program) -> None:
+    frozen = ClockInjection("f", 60_000, (POD,), monotonic=True, drift_ppm=-1_000_000)
+    with injector(program.process.pid) as agent:
+        agent.apply("lab", [frozen])
+        reading = program.read_clocks("exec")
+        assert program.shift("child") == near(0, 0)
+        agent.apply("lab", [frozen])
+        assert one(agent.active()).applied
+        assert program.read_clocks() == reading
+        assert program.read_clocks("child") == program.read_clocks("child")
+        assert program.read_clocks("child")[0] == pytest.approx(reading[0], abs=0.001)
+        agent.undo()
+        assert (program.shift(), program.shift("child")) == (near(0, 0), near(0, 0))
+
+
+@pytest.mark.usefixtures("strict_kernel")
+@pytest.mark.parametrize("mark", [False, True])
+def test_a_container_that_a_pause_has_hold_of_is_shifted_through_it(program: Program, mark: bool) -> None:
+    pods = Pods()
+    pods.processes = {POD.name: program.process.pid}
+    pause = ProcessInjector(pods, PATIENCE_S)  # type: ignore[arg-type]
+    with injector(program.process.pid) as agent:
+        pause.apply("lab", [ProcessInjection("p", 60_000, held=(POD,), mark=mark)])
+        assert one(agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])).applied
+        if not mark:
+            pause.apply("lab", [])
+        assert program.shift() == near(3600, 0)
+        pause.close()
+        assert program.shift() == near(3600, 0)
+
+
+def test_a_clock_has_one_fault_and_a_monotonic_one_is_never_turned_back(program: Program) -> None:
+    with injector(program.process.pid) as agent:
+        agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])
+        second = one(agent.apply("other", [ClockInjection("g", 60_000, (POD,), jump_ms=-HOUR_MS)]))
+        assert not second.applied
+        assert "another fault has shifted its clock" in second.message
+        assert program.shift() == near(3600, 0)
+        with pytest.raises(Exception, match="never runs back"):
+            agent.check(ClockInjection("f", 60_000, (POD,), monotonic=True, jump_ms=-1))
+
+
+def test_the_check_fails_where_the_real_injector_has_no_effect(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shifting, "shift", lambda *_: None)
+    with pytest.raises(KernelRefused, match="its wall clock"):
+        ClockInjector.capability_checks["clock"].attempt()
+
+
+@pytest.mark.parametrize("found_at", [0, 0xFFFF0000])
+def test_on_arm64_a_go_program_that_did_not_find_the_vdso_is_refused(
+    program: Program, monkeypatch: pytest.MonkeyPatch, found_at: int
+) -> None:
+    process = program.process.pid
+    data = next(
+        each for each in memory.regions(process) if (each.permissions, each.name[:1]) == ("rw-p", "/")
+    )
+    key = old_go.WRONG_KEY + (data.start + 24).to_bytes(8, "little") + found_at.to_bytes(8, "little")
+    program.process.send_signal(signal.SIGSTOP)  # It could not run with these data.
+    memory.write(process, data.start, key)
+    monkeypatch.setattr(NATIVE, "name", "arm64")
+    with injector(process) as agent:
+        state = one(agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)]))
+    assert (state.applied, "old Go" in state.message) == (bool(found_at), not found_at)
+
+
+def test_redis_sees_the_shifted_time_and_expires_keys_by_it(
+    started: Callable[..., subprocess.Popen[bytes]], tmp_path: Path
+) -> None:
+    import redis
+
+    path = tmp_path / "redis.sock"
+    command = [executable(REDIS), "--port", "0", "--unixsocket", str(path), "--save", ""]
+    server = started(subprocess.Popen(command, stdout=subprocess.DEVNULL, cwd=tmp_path))
+    client = redis.Redis(unix_socket_path=str(path))
+    deadline = time.monotonic() + 2 * PATIENCE_S
+    while not path.exists():
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+    client.set("lock", "mine", ex=60)
+    with injector(server.pid) as agent:
+        agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])
+        assert time.time() - 2 < client.time()[0] - 3600 < time.time() + 2
+        assert client.get("lock") is None
+        agent.undo()
+        assert time.time() - 2 < client.time()[0] < time.time() + 2
+    client.close()
+
+
+@pytest.mark.usefixtures("strict_kernel")
+def test_leases_of_etcd_follow_the_monotonic_clock_and_not_the_wall_clock(
+    started: Callable[..., subprocess.Popen[bytes]], tmp_path: Path
+) -> None:
+    client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
+    command = [executable(ETCD), f"--data-dir={tmp_path}", f"--initial-cluster=default={peer}"]
+    for flag, url in (("client", client), ("peer", peer)):
+        command += [f"--listen-{flag}-urls={url}"]
+    command += [f"--advertise-client-urls={client}", f"--initial-advertise-peer-urls={peer}"]
+    server = started(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+
+    def ask(path: str, **body: object) -> dict[str, str]:
+        deadline = time.monotonic() + 60
+        while True:
+            try:
+                with urlopen(f"{client}/v3/{path}", json.dumps(body).encode(), timeout=5) as answer:
+                    found: dict[str, str] = json.load(answer)
+                    return found
+            except OSError:
+                assert time.monotonic() < deadline
+                time.sleep(0.05)
+
+    lease = ask("lease/grant", TTL=600)["ID"]
+    with injector(server.pid) as agent:
+        wall = ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)
+        assert one(agent.apply("lab", [wall])).message == ""
+        assert int(ask("lease/timetolive", ID=lease)["TTL"]) > 500
+        monotonic = ClockInjection("g", 60_000, (POD,), monotonic=True, jump_ms=HOUR_MS)
+        assert one(agent.apply("lab", [monotonic])).message == ""
+        assert int(ask("lease/timetolive", ID=lease)["TTL"]) <= 0

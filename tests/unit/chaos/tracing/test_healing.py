@@ -1,0 +1,151 @@
+"""Effects end whoever dies, overlap, and leave nothing behind."""
+
+import os
+import random
+import signal
+import subprocess
+import sys
+import time
+from contextlib import suppress
+
+import pytest
+from msgspec.structs import replace
+
+from faultlab_chaos.contract.wire import (
+    ClockInjection,
+    DiskInjection,
+    ProcessInjection,
+    StressInjection,
+)
+from faultlab_chaos.injectors.clock import placement
+from faultlab_chaos.injectors.process.injector import ProcessInjector
+from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.tracing.architectures import NATIVE
+from faultlab_chaos.tracing.processes import tree_of
+
+from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program, until
+
+AGENT = """
+import sys
+from faultlab_chaos.agent.containers import Container
+from faultlab_chaos.tracing.holds import Holder
+settings = dict(path="/", calls=["fsync"], delay_s=3600, error=0, share=1, seed=0)
+Holder(15).hold({container}, 60_000, "fileCalls", settings)
+print(flush=True)
+sys.stdin.read()
+"""
+
+
+def stall(node: Node, program: Program) -> DiskInjection:
+    """Leaves the program inside a write that takes an hour."""
+    fault = DiskInjection("stall", LEASE_MS, (program.pod,), calls=("write",), delay_ms=3_600_000)
+    node.apply(fault)
+    program.send("os.write(log, b'once')")
+    node.proven(fault)
+    return fault
+
+
+@pytest.mark.parametrize("number", [0, signal.SIGKILL, signal.SIGSTOP])
+def test_a_delayed_call_completes_after_the_lease_whatever_happens_to_the_worker(
+    node: Node, program: Program, number: int
+) -> None:
+    fault = replace(stall(node, program), lease_ms=300)
+    worker = os.pidfd_open(program.tracer)
+    node.apply(fault, replace(fault, id="its answer confirms the renewal"))
+    with suppress(ProcessLookupError):  # On a busy machine the lease may be over already.
+        signal.pidfd_send_signal(worker, number)
+    os.close(worker)
+    assert program.receive() == 4
+    until(lambda: not program.tracer, "detached")
+
+
+def test_a_fault_ends_with_its_agent_and_is_a_leftover_to_another(node: Node, program: Program) -> None:
+    command = [sys.executable, "-c", AGENT.format(container=program.container)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as agent:
+        assert agent.stdout is not None
+        agent.stdout.readline()
+        program.send("os.fsync(log)")
+        assert "still traced" in ProcessInjector(node).leftovers()[0].description
+        agent.kill()
+    assert program.receive() is None
+    until(lambda: not ProcessInjector(node).leftovers(), "detached")
+
+
+def test_a_killed_worker_is_replaced_and_never_garbles_a_call(node: Node, program: Program) -> None:
+    fault = DiskInjection("f", LEASE_MS, (program.pod,), action="error", calls=("write",), percent=50)
+    # See `arm64._skip`: a tracer that dies while it fails a call may leave another error.
+    errors = ("EIO", "ENOSYS") if NATIVE.name == "arm64" else ("EIO",)
+    loop = f"""
+written = 0
+while not os.path.exists("stop"):
+    try:
+        written += os.write(log, b"x")
+    except OSError as error:
+        assert errno.errorcode[error.errno] in {errors}
+    time.sleep(0.0001)
+"""
+    program.send(f"exec({loop!r}) or written")
+    for _ in range(4):
+        node.apply(fault)
+        node.proven(fault)
+        worker = program.tracer
+        assert worker
+        os.kill(worker, signal.SIGKILL)
+        until(lambda: node.state(fault).message == "its tracer was killed", "noticed")
+    (node.folder / "stop").touch()
+    assert program.receive() == (node.folder / "log").stat().st_size
+
+
+def test_disk_pause_and_clock_faults_overlap_and_heal_one_by_one(
+    node: Node, program: Program, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(placement.trampoline(), "tail", None)  # The delayed thread has to map pages.
+    slow = stall(node, program)
+    pause = ProcessInjection("p", LEASE_MS, held=(program.pod,))
+    jump = ClockInjection("c", LEASE_MS, (program.pod,), jump_ms=3_600_000)
+    for active in ((slow, pause, jump), (slow, jump), (slow, pause, jump), (pause, jump)):
+        node.apply(*active)
+        for each in active:
+            node.proven(each)
+        assert (node.folder / "log").read_bytes() == b""
+    node.apply(jump)
+    assert program.receive() == 4
+    assert (node.folder / "log").read_bytes() == b"once"
+    assert program("time.time()") > time.time() + 3000
+
+
+def test_a_traced_pid_1_still_dies_of_a_segmentation_fault(node: Node) -> None:
+    if subprocess.run(["unshare", "-Urpf", "true"], check=False).returncode:
+        pytest.skip("no user namespaces here")
+    code = "import ctypes; print(0, flush=True); input(); ctypes.string_at(0)"
+    program = node.start(command=["unshare", "-Urpf", "--kill-child", sys.executable, "-ISc", code])
+    program.receive()
+    node.apply(DiskInjection("f", LEASE_MS, (program.pod,), delay_ms=1))
+    program.send("")
+    assert program.process.wait(PATIENCE_S) != 0
+
+
+@pytest.mark.parametrize(
+    "rounds", [20, pytest.param(1000, marks=[pytest.mark.soak, pytest.mark.timeout(900)])]
+)
+def test_random_overlaps_act_exactly_and_leak_nothing(node: Node, program: Program, rounds: int) -> None:
+    pods, draw = (program.pod,), random.Random(1)
+    failing = DiskInjection("a", LEASE_MS, pods, action="error", calls=("write",))
+    no_descriptors = StressInjection("b", LEASE_MS, pods, descriptors=True)
+    faults = [
+        failing,
+        no_descriptors,
+        DiskInjection("c", LEASE_MS, pods, delay_ms=1, calls=("write",)),
+        DiskInjection("d", LEASE_MS, pods, action="loseUnsynced"),
+        StressInjection("e", LEASE_MS, pods, held_percent=5),
+    ]
+    descriptors, children = len(os.listdir("/proc/self/fd")), set(tree_of(os.getpid()))
+    for _ in range(rounds):
+        active = draw.sample(faults, draw.randint(0, len(faults)))
+        node.apply(*active)
+        assert program("os.write(log, b'x')") == ("EIO" if failing in active else 1)
+        assert program("os.close(os.open('log', 0))") == ("EMFILE" if no_descriptors in active else None)
+        assert bool(program.tracer) == bool(active)
+    node.apply()
+    assert len(os.listdir("/proc/self/fd")) <= descriptors
+    assert set(tree_of(os.getpid())) <= children

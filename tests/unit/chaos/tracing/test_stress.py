@@ -1,0 +1,188 @@
+"""Stress on real processes. The cgroups are plain directories, so no privileges are needed."""
+
+import os
+import shutil
+import signal
+import time
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from faultlab_chaos.contract.wire import (
+    StressInjection,
+)
+from faultlab_chaos.injectors.stress.cgroups import Cgroups
+from faultlab_chaos.injectors.stress.injector import StressInjector
+from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.tracing.effects.oom_kills import OomKills
+from faultlab_chaos.tracing.holds import state_of
+from faultlab_chaos.tracing.processes import cpu_seconds
+
+from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program, until
+
+MIB = 2**20
+POD_SLICE = "kubepods-pod0b1c2d3e_0000_4000_8000_123456789abc.slice"
+
+
+def stress(program: Program, name: str = "f", **fields: Any) -> StressInjection:
+    return StressInjection(name, LEASE_MS, (program.pod,), **fields)
+
+
+def add_cgroup(
+    node: Node, program: Program, limit: object = 64 * MIB, *, v1: bool = False, name: str = ""
+) -> Path:
+    proc, name = node.folder / "proc", name or f"cri-containerd-{program.container.container_id}.scope"
+    cgroup = proc / "1/root/sys/fs/cgroup" / ("memory" if v1 else "") / "kubepods" / name
+    files = {
+        proc / "meminfo": "MemAvailable: 1048576 kB",
+        proc / f"{program.pid}/cgroup": f"4:memory:/docker/node/kubepods/{name}" if v1 else f"0::/../{name}",
+        cgroup / "cgroup.procs": program.pid,
+        cgroup / ("memory.limit_in_bytes" if v1 else "memory.max"): limit,
+        cgroup / ("memory.usage_in_bytes" if v1 else "memory.current"): MIB,
+    }
+    for path, content in files.items():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(f"{content}\n")
+    node.injectors[StressInjection] = StressInjector(node, PATIENCE_S, Cgroups(proc))
+    return cgroup
+
+
+def hogs(cgroup: Path) -> list[int]:
+    return [int(each) for each in (cgroup / "cgroup.procs").read_text().split()[1:]]
+
+
+def test_without_its_own_cgroup_a_container_is_held_for_part_of_the_time(
+    node: Node, program: Program
+) -> None:
+    shared = add_cgroup(node, program, name="f" * 64)
+    fault = stress(program, cores=4)
+    node.apply(fault)
+    began, used = time.monotonic(), cpu_seconds(program.pid)
+    program.send("any(iter(int, 1))")
+    until(lambda: node.state(fault).counters.get("seconds", 0) > 0.7, "measured")
+    assert cpu_seconds(program.pid) - used < 0.4 * (time.monotonic() - began)
+    counters = node.heal(fault).counters
+    assert counters["heldSeconds"] / counters["seconds"] == pytest.approx(0.8, abs=0.2)
+    assert (hogs(shared), state_of(program.pid)) == ([], "R")
+
+
+def test_two_throttles_add_up_and_the_second_outlasts_the_first(node: Node, program: Program) -> None:
+    first, second = stress(program, "a", held_percent=5), stress(program, "b", held_percent=90)
+    node.apply(first, second)
+    until(lambda: node.state(first).counters.get("seconds", 0) > 0.5, "measured")
+    counters = node.state(first).counters
+    assert counters["heldSeconds"] > 0.3 * counters["seconds"]
+    node.apply(second)
+    until(lambda: state_of(program.pid) != "t", "resumed")
+    until(lambda: state_of(program.pid) == "t", "held again")
+
+
+def test_cpu_hogs_join_the_cgroup_and_die_with_the_worker(node: Node, program: Program) -> None:
+    cgroup = add_cgroup(node, program)
+    fault = stress(program, cores=1.2)
+    node.apply(fault)
+    assert 0 < node.proven(fault).counters["hogSeconds"] <= sum(map(cpu_seconds, hogs(cgroup)))
+    assert len(hogs(cgroup)) == 2
+    worker = program.tracer
+    assert worker
+    os.kill(worker, signal.SIGKILL)
+    until(lambda: all(state_of(hog) in ("", "Z") for hog in hogs(cgroup)), "ended")
+
+
+@pytest.mark.parametrize("v1", [False, True])
+@pytest.mark.parametrize("oom_kills", [0, 1])
+def test_memory_is_taken_and_only_an_oom_kill_is_attributed_to_it(
+    node: Node, program: Program, v1: bool, oom_kills: int
+) -> None:
+    cgroup = add_cgroup(node, program, v1=v1)
+    fault = stress(program, memory_percent=25)
+    node.apply(fault)
+    node.proven(fault)
+    (hog,) = hogs(cgroup)
+    assert 16 * MIB < int(Path(f"/proc/{hog}/statm").read_text().split()[1]) * 4096 < 40 * MIB
+    (cgroup / ("memory.oom_control" if v1 else "memory.events")).write_text(f"oom_kill {oom_kills}\n")
+    program.crash()
+    assert node.heal(fault).counters.get("memberKills", 0) == oom_kills
+    until(lambda: state_of(hog) in ("", "Z"), "ended")
+
+
+@pytest.mark.parametrize("below", ["", "/container"], ids=["runc", "crun"])
+@pytest.mark.parametrize("oom_kills", [0, 2])
+def test_an_oom_kill_is_attributed_although_systemd_has_removed_the_cgroup(
+    node: Node, program: Program, below: str, oom_kills: int
+) -> None:
+    """Under cgroup v2 the kernel kills hog and member together, and counts them in the pod's cgroup too."""
+    scope = f"crio-{program.container.container_id}.scope"
+    cgroup = add_cgroup(node, program, name=f"{POD_SLICE}/{scope}{below}")
+    pod = next(each for each in cgroup.parents if each.name == POD_SLICE)
+    (cgroup / "memory.events").write_text("oom 0\noom_kill 0\n")
+    (pod / "memory.events").write_text("oom 3\noom_kill 5\n")  # Of earlier containers.
+    fault = stress(program, memory_percent=25)
+    node.apply(fault)
+    node.proven(fault)
+    shutil.rmtree(pod / scope)
+    (pod / "memory.events").write_text(f"oom 3\noom_kill {5 + oom_kills}\n")
+    program.crash()
+    assert node.heal(fault).counters.get("memberKills", 0) == bool(oom_kills)
+
+
+def test_a_sidecars_oom_kill_is_not_counted_and_a_removed_cgroup_loses_none(tmp_path: Path) -> None:
+    own, pod = tmp_path / "container", tmp_path / "pod"
+    own.write_text("oom_kill 1\n")
+    pod.write_text("oom_kill 4\n")
+    kills = OomKills(str(own), str(pod))
+    own.write_text("oom_kill 2\n")
+    pod.write_text("oom_kill 8\n")
+    assert kills.count() == 1
+    own.unlink()
+    assert kills.count() == 1
+    pod.write_text("oom_kill 10\n")
+    assert kills.count() == 3
+    pod.unlink()
+    assert kills.count() == 3
+
+
+@pytest.mark.parametrize(
+    ("cgroup", "refusal"),
+    [
+        ({"name": "user.slice"}, "no memory cgroup of its own"),
+        ({"limit": "max"}, "no memory limit"),
+        ({"limit": 2**63 - 4096, "v1": True}, "no memory limit"),
+        ({"limit": 2048 * MIB}, "does not protect the node"),
+        ({"limit": 4 * MIB}, "more than its memory limit"),
+    ],
+)
+def test_memory_is_refused_without_a_limit_that_holds(
+    node: Node, program: Program, cgroup: dict[str, Any], refusal: str
+) -> None:
+    add_cgroup(node, program, **cgroup)
+    assert refusal in node.request(stress(program, memory_bytes=8 * MIB))[0]
+    assert not program.tracer
+
+
+def test_the_limits_of_all_stressed_containers_must_fit_the_node(node: Node, program: Program) -> None:
+    programs = program, node.start("demo-1")
+    for each in programs:
+        add_cgroup(node, each, 600 * MIB)
+    first, second = (stress(each, each.pod.name, memory_bytes=MIB) for each in programs)
+    (refusal,) = node.request(first, second)
+    assert "425 MiB available beside the other containers" in refusal
+    node.apply(second)
+
+
+def test_new_descriptors_are_refused_and_open_ones_work(node: Node, program: Program) -> None:
+    program("exec('import _socket')")
+    fault = stress(program, descriptors=True)
+    node.apply(fault)
+    assert not node.state(fault).applied
+    for call in ("os.open('log', 0)", "os.pipe()", "_socket.socket()", "os.dup(log)"):
+        assert program(call) == "EMFILE", call
+    assert program("os.write(log, b'x'), os.get_blocking(log)") == (1, True)
+    assert node.heal(fault).counters == {"affected": 4}
+    assert len(program("os.pipe()")) == 2
+
+
+@pytest.mark.usefixtures("node")
+def test_the_capability_check_passes() -> None:
+    StressInjector.capability_checks["stress"].attempt()

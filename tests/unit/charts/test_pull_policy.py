@@ -1,0 +1,62 @@
+"""Unless asked to, nodes never pull from the default repository, which the project does not own."""
+
+import pytest
+
+from faultlab_operator.core.images import PullPolicies
+
+from tests.unit.charts.chart_lab import Object, one, render
+
+OWN = "registry.example.com/team/faultlab"
+DIGEST = "sha256:" + "a" * 64
+
+
+def policy(values: Object) -> str:
+    """That of operator, agent and test pod, and the one that the operator is given for members and loads."""
+    objects = render(values | {"crds": {"enabled": False}})
+    operator = one(objects, "Deployment", "faultlab-operator")["spec"]["template"]
+    agent = one(objects, "DaemonSet", "faultlab-agent")["spec"]["template"]
+    pods = (operator, agent, one(objects, "Pod", "faultlab-test"))
+    found = {container["imagePullPolicy"] for pod in pods for container in pod["spec"]["containers"]}
+    env = {item["name"]: item.get("value") for item in operator["spec"]["containers"][0]["env"]}
+    assert found == {env["FAULTLAB_IMAGE_PULL_POLICY"]}
+    return str(found.pop())
+
+
+@pytest.mark.parametrize(
+    ("repository", "wanted"),
+    [
+        ("faultlab/faultlab", "Never"),
+        ("docker.io/faultlab/faultlab", "Never"),
+        ("index.docker.io/faultlab/faultlab", "Never"),
+        ("registry-1.docker.io:443/faultlab/faultlab", "Never"),
+        ("ghcr.io/faultlab/faultlab", "IfNotPresent"),
+        ("faultlab/faultlab-fork", "IfNotPresent"),
+    ],
+)
+def test_chart_and_operator_agree_on_which_repository_is_not_pulled(repository: str, wanted: str) -> None:
+    assert policy({"image": {"repository": repository}}) == wanted
+    assert PullPolicies().of(f"{repository}:1") == wanted
+
+
+def test_the_default_repository_is_not_pulled_by_digest_either() -> None:
+    assert policy({"image": {"digest": DIGEST}}) == "Never"
+
+
+@pytest.mark.parametrize(
+    "image",
+    [{"pullPolicy": "IfNotPresent"}, {"pullPolicy": "Always"}, {"repository": OWN, "pullPolicy": "Never"}],
+)
+def test_an_explicit_policy_is_honoured(image: Object) -> None:
+    assert policy({"image": image}) == image["pullPolicy"]
+
+
+@pytest.mark.parametrize(
+    ("image", "wanted"),
+    [
+        ({"pullPolicy": "IfNotPresent"}, "Never"),
+        ({"pullPolicy": "IfNotPresent", "repository": OWN}, "IfNotPresent"),
+        ({"pullPolicy": "Always"}, "Always"),
+    ],
+)
+def test_the_reused_default_of_an_older_chart_is_not_explicit(image: Object, wanted: str) -> None:
+    assert policy({"image": image, "valuesVersion": None}) == wanted

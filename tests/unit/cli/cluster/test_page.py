@@ -1,0 +1,47 @@
+"""The link to the lab's page."""
+
+from typing import Any
+
+import pytest
+
+from faultlab.contract.observatory import page_token
+from faultlab_cli.cluster.operator_pod import OperatorPod
+from faultlab_cli.cluster.page import page_of
+from faultlab_operator.kube.shared_key import new_secret, text_in
+
+from tests.unit.cli.cli_cluster import Cluster, operator, proxied, refusal
+
+SECRET = "/api/v1/namespaces/faultlab-system/secrets/faultlab-agent"
+
+
+@pytest.fixture
+def cluster() -> Cluster:
+    cluster = Cluster()
+    cluster.has_pods(operator())
+    cluster.answers[proxied("v1/lab")] = {"type": "lab", "atMs": 1, "page": "http://localhost:8080/"}
+    return cluster
+
+
+def page(cluster: Cluster) -> str | None:
+    kube = cluster.kube()
+    return page_of(kube, OperatorPod(kube))
+
+
+def test_it_has_the_token_that_the_operator_expects(cluster: Cluster) -> None:
+    secret = new_secret({"name": "faultlab-agent"})
+    cluster.answers[SECRET] = secret
+    key = text_in(secret)
+    assert key is not None
+    assert page(cluster) == f"http://localhost:8080/#token={page_token(key)}"
+    assert page_token(key) not in key
+
+
+def test_who_may_not_read_the_key_gets_the_page_alone(cluster: Cluster) -> None:
+    cluster.answers[SECRET] = refusal(403, "Forbidden", "no")
+    assert page(cluster) == "http://localhost:8080/"
+
+
+@pytest.mark.parametrize("reply", [None, {"type": "lab", "atMs": 1}, {"runs": []}])
+def test_an_operator_that_does_not_know_its_page_is_no_trouble(cluster: Cluster, reply: Any) -> None:
+    cluster.answers[proxied("v1/lab")] = reply
+    assert page(cluster) is None

@@ -1,0 +1,155 @@
+"""`faultlab lock` holds its lock until every process of the job has ended, and no process outlives it."""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from multiprocessing import Pipe
+from pathlib import Path
+
+import psutil
+import pytest
+
+from faultlab.locks.servers import Servers
+from faultlab_cli.lock import supervisor
+from faultlab_cli.lock.supervisor import Abort, Outcome, Renewed, Signalled, supervise
+
+from tests.unit.workloads.locks.servers import free_port, redis
+
+FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
+STUBBORN = 'trap "" TERM; echo $$; exec sleep 100'
+
+
+@pytest.fixture(scope="module")
+def port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
+    with redis(port := free_port(), tmp_path_factory.mktemp("job")):
+        yield port
+
+
+def ask(port: int, *command: str) -> object:
+    with Servers([("127.0.0.1", port)], 30) as server:
+        return server.ask(*command)[0]
+
+
+@contextmanager
+def job(port: int, script: str, lease: str = "3s") -> Iterator[tuple[psutil.Popen, psutil.Process]]:
+    """`faultlab lock`, and the worker whose pid the script prints."""
+    ask(port, "DEL", "job")
+    command = [FAULTLAB, "lock", "-b", f"redis://127.0.0.1:{port}", "--lease", lease, "job", "--"]
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with psutil.Popen([*command, "sh", "-c", script], bufsize=0, start_new_session=True, **pipes) as lock:
+        worker = psutil.Process(int(lock.stdout.readline()))
+        try:
+            yield lock, worker
+        finally:
+            for process in (worker, lock):
+                with suppress(psutil.NoSuchProcess):
+                    process.kill()
+
+
+def ended(process: psutil.Process) -> bool:
+    try:
+        return bool(process.status() == psutil.STATUS_ZOMBIE)
+    except psutil.NoSuchProcess:
+        return True
+
+
+def eventually(condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 30
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
+def test_sigterm_reaches_a_scripts_child_and_the_lock_is_held_while_it_cleans_up(port: int) -> None:
+    worker = 'trap "echo cleaning; read line; exit" TERM; sleep 100 & echo $$; wait'
+    with job(port, f"sh -c '{worker}'; echo never", "60s") as (lock, _):
+        lock.terminate()
+        assert lock.stdout.readline() == b"cleaning\n"
+        assert ask(port, "EXISTS", "job") == 1
+        lock.stdin.write(b"\n")
+        assert lock.wait(30) == 128 + signal.SIGTERM
+        assert ask(port, "EXISTS", "job") == 0
+
+
+def test_a_daemon_keeps_the_lock_and_the_exit_code_is_the_commands(port: int) -> None:
+    with job(port, "(setsid sleep 100 & echo $!); exit 3", "60s") as (lock, daemon):
+        eventually(lambda: lock.children()[0].children() == [daemon])
+        assert ask(port, "EXISTS", "job") == 1
+        daemon.kill()
+        assert lock.wait(30) == 3
+
+
+@pytest.mark.parametrize("mishap", ["lock lost", "group killed", "paused", "supervisor killed"])
+def test_a_detached_worker_that_ignores_sigterm_is_killed(port: int, mishap: str) -> None:
+    with job(port, f"setsid sh -c '{STUBBORN}'; echo never") as (lock, worker):
+        (helper,) = lock.children()
+        eventually(lambda: os.getsid(helper.pid) == helper.pid)
+        {
+            "lock lost": lambda: ask(port, "DEL", "job"),
+            "group killed": lambda: os.killpg(lock.pid, signal.SIGKILL),
+            "paused": lock.suspend,
+            "supervisor killed": helper.kill,
+        }[mishap]()
+        eventually(lambda: ended(worker))
+        lock.resume()
+        assert lock.wait(30) == (-signal.SIGKILL if mishap == "group killed" else 75)
+        assert lock.stdout.read() == b""
+
+
+@pytest.mark.parametrize(
+    ("message", "outcome"),
+    [
+        (Renewed(float("inf")), Outcome(3)),
+        (Renewed(0.0), Outcome(aborted="its lease could not be renewed in time")),
+        (Abort("gone"), Outcome(aborted="gone")),
+        (Signalled(signal.SIGINT, from_terminal=True), Outcome(130)),
+    ],
+)
+def test_without_a_subreaper_the_command_starts_only_under_a_valid_lease(
+    message: object, outcome: Outcome, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(supervisor, "HAS_SUBREAPER", False)
+    reader, writer = Pipe(duplex=False)
+    with reader, writer:
+        writer.send(message)
+        assert supervise(["sh", "-c", "exit 3"], os.environ, 1.0, reader) == outcome
+
+
+PARENT_DIES_DURING_THE_SEARCH = """
+import os, sys, time
+from multiprocessing import Pipe
+import psutil
+from faultlab_cli.lock.supervisor import Renewed, supervise
+
+children, missed = psutil.Process.children, []
+
+def racing(process, recursive=False):
+    # The first search that finds anything sees the worker below its parent, which dies right afterwards.
+    found = children(process, recursive)
+    if not found or missed:
+        return found
+    missed.extend(each for each in found if each.name() == "sh")
+    while missed[0].status() != psutil.STATUS_ZOMBIE:
+        time.sleep(0.01)
+    return missed
+
+psutil.Process.children = racing
+reader, writer = Pipe(duplex=False)
+writer.send(Renewed(float("inf")))
+worker = "sleep 100 >/dev/null 2>&1 & echo $!; until grep -q sleep /proc/$!/comm; do :; done"
+supervise(["sh", "-c", worker + "; kill -9 $PPID; wait"], os.environ, 1.0, reader)
+print(len(children(psutil.Process(), True)), len(missed))
+"""
+
+
+def test_a_worker_whose_parent_dies_while_it_is_looked_for_is_killed() -> None:
+    command = [sys.executable, "-c", PARENT_DIES_DURING_THE_SEARCH]
+    worker, left, missed = map(int, subprocess.check_output(command, timeout=60).split())
+    with suppress(psutil.NoSuchProcess):
+        if left:
+            psutil.Process(worker).kill()
+    assert (left, missed) == (0, 1)

@@ -1,0 +1,140 @@
+"""`run --set` and `--compare`: what they change, and what they refuse before anything runs."""
+
+import io
+import json
+import os
+from pathlib import Path
+from typing import Any
+
+import pytest
+from rich.console import Console
+
+from faultlab_cli.errors import CliError
+from faultlab_cli.library import SCENARIOS
+from faultlab_cli.runs.comparison import compare, earlier_run
+from faultlab_cli.runs.overrides import vary
+from faultlab_cli.runs.run import load_scenario
+
+from tests.unit.cli.runs.test_run import VERDICT
+
+
+def scenario() -> dict[str, Any]:
+    system = {"kind": "RaftCluster", "metadata": {"name": "demo"}}
+    load = {"system": {"kind": "RaftCluster", "name": "demo"}, "users": 20}
+    return {"spec": {"systems": [system], "load": load, "timeline": [{"at": "2s"}]}}
+
+
+def test_a_field_is_of_the_scenario_or_else_of_the_system_under_load() -> None:
+    before = scenario()
+    varied = vary(before, ["preVote=false", "load.users=50", "timeline.0.at=4s", "resources.limits.cpu=1"])[
+        "spec"
+    ]
+    assert varied["systems"][0]["spec"] == {"preVote": False, "resources": {"limits": {"cpu": 1}}}
+    assert varied["load"]["users"] == 50
+    assert varied["timeline"] == [{"at": "4s"}]
+    assert before == scenario()
+
+
+def test_a_variable_is_set_as_text_in_every_container_that_has_it() -> None:
+    def container(name: str) -> dict[str, Any]:
+        return {"env": [{"name": name, "value": "off"}, {"name": "POD", "valueFrom": {}}]}
+
+    before = scenario()
+    pod = {"initContainers": [container("SYNC")], "containers": [container("SYNC"), container("LOG")]}
+    before["spec"]["systems"] += [{"kind": "Deployment", "spec": {"template": {"spec": pod}}}]
+
+    after = vary(before, ["env.SYNC=on"])["spec"]["systems"][1]["spec"]["template"]["spec"]
+
+    containers = after["initContainers"] + after["containers"]
+    assert [each["env"][0]["value"] for each in containers] == ["on", "on", "off"]
+    for setting in ("env.SYNK=on", "env.POD=a", "env=on"):
+        with pytest.raises(
+            CliError, match=r"no container in systems has this variable; they have LOG, SYNC$"
+        ):
+            vary(before, [setting])
+
+
+def test_a_string_is_replaced_by_another_string() -> None:
+    before = scenario()
+    before["spec"] |= {"expect": [{"check": "balanced", "atMost": "1.25"}], "changes": [{"at": "1s"}]}
+    before["spec"]["systems"][0]["spec"] = {"mitigator": {"mode": "act"}, "preVote": True}
+    varied = vary(before, ["mitigator.mode=off", "preVote=off", "expect.0.atMost=1.5", "changes=null"])[
+        "spec"
+    ]
+    assert varied["systems"][0]["spec"] == {"mitigator": {"mode": "off"}, "preVote": False}
+    assert varied["expect"] == [{"check": "balanced", "atMost": "1.5"}]
+    assert varied["changes"] is None
+
+
+@pytest.mark.parametrize(
+    ("setting", "expected"),
+    [
+        ("preVote", "not FIELD=VALUE"),
+        ("load..users=5", "not FIELD=VALUE"),
+        ("timeline.1.at=4s", "list of 1"),
+        ("timeline.first.at=4s", "list of 1"),
+        ("load.users.most=4", "users is a value"),
+        ("load={", "not YAML"),
+    ],
+)
+def test_a_path_that_leads_nowhere_is_refused_with_an_example(setting: str, expected: str) -> None:
+    with pytest.raises(CliError, match=expected):
+        vary(scenario(), [setting])
+
+
+def kept(folder: Path, scenario: str, age_s: int) -> Path:
+    folder.mkdir(parents=True)
+    file = folder / "verdict.json"
+    file.write_text(json.dumps({**VERDICT, "scenario": scenario}))
+    os.utime(file, (10**9 - age_s, 10**9 - age_s))
+    return folder
+
+
+def test_the_last_run_is_the_latest_of_the_same_scenario(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(CliError, match="no earlier run of s"):
+        earlier_run("last", "s")
+    kept(Path("results/old"), "s", 20)
+    wanted = kept(Path("results/new"), "s", 10)
+    kept(Path("results/other"), "another", 0)
+    (Path("results/spoilt")).mkdir()
+    Path("results/spoilt/verdict.json").write_text("{")
+    assert earlier_run("last", "s") == wanted
+    assert earlier_run("results/old", "s") == Path("results/old")
+    with pytest.raises(CliError, match=r"has no verdict\.json"):
+        earlier_run("results", "s")
+
+
+def test_a_folder_that_is_no_whole_run_is_named(tmp_path: Path) -> None:
+    console = Console(file=io.StringIO())
+    one = kept(tmp_path / "one", "s", 0)
+    with pytest.raises(CliError, match=r"run\.json"):
+        compare(one, one, console, open_page=False)
+
+
+def locks() -> dict[str, Any]:
+    return load_scenario(SCENARIOS.file(Path("lock-holder-pauses")))
+
+
+def test_without_a_load_a_field_belongs_to_the_only_system() -> None:
+    document = locks()
+    assert vary(document, ["lease=8s"])["spec"]["systems"][0]["spec"]["lease"] == "8s"
+    document["spec"]["systems"] *= 2
+    with pytest.raises(CliError, match=r"several systems.*systems\.0\.spec\.lease=8s"):
+        vary(document, ["lease=8s"])
+
+
+@pytest.mark.parametrize(
+    ("settings", "causes"),
+    [
+        (["lease=8s", "seed=4"], ["lease=8s", "lease=8s"]),
+        (["title=Mine", "timeout=5m"], []),
+        (["warmUp.minimumOperationsPerSecond=0"], []),
+        (["lease=8s", "expect.1.of=etcd"], ["lease=8s"]),
+    ],
+)
+def test_only_a_setting_that_changes_the_run_can_prevent_its_anomalies(settings, causes) -> None:
+    expect = vary(locks(), settings)["spec"]["expect"]
+    assert [entry["preventedBy"] for entry in expect if "preventedBy" in entry] == causes

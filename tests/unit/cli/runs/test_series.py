@@ -1,0 +1,107 @@
+"""A file of several scenarios: every one runs, and CI gets one file of each kind."""
+
+import json
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+
+from faultlab_cli.errors import CliError
+from faultlab_cli.runs.ci import JOB_SUMMARY, NOT_RUN, Papers, SeriesPapers
+from faultlab_cli.runs.series import run_series
+from faultlab_cli.terminal.plain import Plain
+
+from tests.unit.cli.runs.test_ci import HELD, verdict
+from tests.unit.cli.test_alternatives import _elsewhere, simulate, written  # noqa: F401 - the first is a fixture
+
+
+def errors_by_suite(file: str) -> dict[str, str]:
+    return {suite.get("name"): suite.get("errors") for suite in ElementTree.parse(file).getroot()}
+
+
+@pytest.mark.parametrize(("codes", "worst"), [((0, 0, 0), 0), ((0, 2, 0), 2), ((2, 1, 0), 1)])
+def test_every_scenario_runs_and_the_worst_is_the_exit_code(
+    codes: tuple[int, ...], worst: int, capsys: pytest.CaptureFixture[str]
+) -> None:
+    folders = []
+
+    def run_one(name: str, out: Path) -> int:
+        folders.append(str(out))
+        return codes["abc".index(name)]
+
+    assert run_series(SeriesPapers(scenarios=("a", "b", "c")), run_one, Path("r"), Plain()) == worst
+    assert folders == ["r/a", "r/b", "r/c"]
+    assert capsys.readouterr().out.endswith("Pass          c\n")
+
+
+def test_junit_summary_and_json_have_all_scenarios() -> None:
+    written("two.yaml", "shown")
+    written("two.yaml", "broken", expect=[{"anomaly": "staleRead", "forbidden": True}], alternatives=[])
+    result = simulate("two.yaml", "--junit", "j.xml", "--summary", "s.md", "-o", "json", "--out", "r")
+    assert result.exit_code == 1, result.output
+    assert not isinstance(result.exception, CliError)
+
+    printed = json.loads(result.stdout)["scenarios"]
+    assert [(each["name"], each["verdict"]["verdict"]) for each in printed] == [
+        ("shown", "Pass"),
+        ("broken", "Fail"),
+    ]
+    assert printed[1]["verdict"] == json.loads(Path(printed[1]["folder"], "verdict.json").read_text())
+
+    root = ElementTree.parse("j.xml").getroot()
+    assert [(suite.get("name"), suite.get("failures")) for suite in root] == [("shown", "0"), ("broken", "1")]
+    assert (root.get("failures"), root.get("tests")) == ("1", str(len(list(root.iter("testcase")))))
+
+    summary = Path("s.md").read_text()
+    assert "| broken | ❌ Fail |" in summary.partition("\n## ")[0]
+    assert summary.count("Report: ") == 2
+
+
+def test_a_series_that_ends_early_is_no_success(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(JOB_SUMMARY, "s.md")
+    Path("j.xml").write_text("of an earlier job")
+    papers = SeriesPapers(Path("j.xml"), Path("s.md"), scenarios=("a", "b", "c"))
+    if_killed = []
+
+    def run_one(name: str, _out: None) -> int:
+        if_killed.append(errors_by_suite("j.xml"))
+        if name == "b":
+            raise CliError("no operator runs")
+        papers.write(verdict(scenario=name, verdict="Pass", reasons=(), checks=(HELD,)), Path(name))
+        return 0
+
+    with pytest.raises(CliError, match="no operator runs"):
+        run_series(papers, run_one, None, Plain())
+    assert if_killed == [{"a": "1", "b": "1", "c": "1"}, {"a": "0", "b": "1", "c": "1"}]
+    messages = [error.get("message") for error in ElementTree.parse("j.xml").iter("error")]
+    assert messages == ["no operator runs", NOT_RUN]
+    assert Path("s.md").read_text().count("Report: ") == 1
+
+
+@pytest.mark.parametrize("option", [["--keep"], ["--alternatives"], ["--compare", "last"]])
+def test_what_is_for_one_scenario_is_refused(option: list[str]) -> None:
+    written("two.yaml", "a")
+    result = simulate(str(written("two.yaml", "b")), *option)
+    assert f"{option[0]} applies to one scenario: add --only with one of a, b" in str(result.exception)
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [["missing.yaml"], ["one.yaml", "--only", "typo"], ["one.yaml", "--locustfile", "missing.py"]],
+    ids=" ".join,
+)
+def test_no_earlier_file_survives_a_command_that_runs_nothing(arguments: list[str]) -> None:
+    written("one.yaml")
+    for name in ("j.xml", "s.md"):
+        Path(name).write_text("of an earlier job")
+    result = simulate(*arguments, "--junit", "j.xml", "--summary", "s.md")
+    assert [error.get("message") for error in ElementTree.parse("j.xml").iter("error")] == [
+        str(result.exception)
+    ]
+    assert "No verdict" in Path("s.md").read_text()
+
+
+def test_no_earlier_file_survives_a_run_that_is_killed() -> None:
+    Path("j.xml").write_text("of an earlier job")
+    with Papers(Path("j.xml")).of("a"):
+        assert errors_by_suite("j.xml") == {"a": "1"}

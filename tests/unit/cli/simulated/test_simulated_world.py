@@ -1,0 +1,312 @@
+"""`faultlab run --world simulation`: the same YAML, judged alike, the same again for the same seed."""
+
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import msgspec
+import pytest
+from rich.console import Console
+
+from faultlab_cli.errors import CliError
+from faultlab_cli.main import main
+from faultlab_cli.runs.judging import judge_folder
+from faultlab_cli.runs.run import load_scenario
+from faultlab_cli.simulated.run import simulate_scenario
+from faultlab_cli.simulated.world import SimulatedWorld
+from faultlab_cli.terminal.documents import Output
+from faultlab_operator.judge_run import judge_directory
+
+SCENARIO = """
+apiVersion: faultlab.dev/v1alpha1
+kind: Scenario
+metadata: {name: short}
+spec:
+  title: The leader of three is cut off
+  systems:
+    - apiVersion: faultlab.dev/v1alpha1
+      kind: RaftCluster
+      metadata: {name: demo}
+      spec: {replicas: 3, checkQuorum: %(checkQuorum)s, testing: %(testing)s}
+  load:
+    system: {kind: RaftCluster, name: demo}
+    users: 12
+    arrival: {mode: constantRate, operationsPerSecond: 450}
+    mix: {read: 45, write: 25, cas: 10, append: 10, incr: 10}
+    keys: {count: 3}
+    operationTimeout: 500ms
+  warmUp: {duration: 1s, minimumOperationsPerSecond: 50}
+  timeline:
+    - at: 500ms
+      fault: {kind: NetworkPartition, spec: {topology: {type: isolate, with: {role: leader}}, duration: 4s}}
+  settle: 1s
+  expect:
+    - {check: linearizable}
+    - {check: leaderChanged}
+    - {check: failover, atMost: 2s}
+"""
+
+
+def _file(tmp_path: Path, *, check_quorum: str = "true", testing: str = "null") -> Path:
+    path = tmp_path / "scenario.yaml"
+    path.write_text(SCENARIO % {"checkQuorum": check_quorum, "testing": testing})
+    return path
+
+
+def _run(*arguments: object, hash_seed: str = "0", **more: str) -> subprocess.CompletedProcess[str]:
+    command = [Path(sys.executable).with_name("faultlab"), "run", *map(str, arguments)]
+    environment = {"PATH": "/usr/bin:/bin", "HOME": "/nonexistent", "PYTHONHASHSEED": hash_seed}
+    environment["PYTHONPATH"] = os.environ.get("PYTHONPATH", "")
+    environment |= more
+    return subprocess.run(command, capture_output=True, text=True, timeout=100, check=False, env=environment)
+
+
+def _simulate(scenario: Path, out: Path, seed: int | None = None) -> int:
+    """In this process, which has imported everything; the exit code."""
+    return simulate_scenario(load_scenario(scenario), namespace=None, out=out, seed=seed, console=Console())
+
+
+@pytest.fixture(scope="module")
+def simulated(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The files of a run with seed 5."""
+    directory = tmp_path_factory.mktemp("simulated")
+    for_programs = ("--output", "json", "--junit", directory / "junit.xml")
+    options = ("--world", "simulation", "--seed", 5, "--out", directory / "out", *for_programs)
+    done = _run(_file(directory), *options, hash_seed="1")
+    assert done.returncode == 0, done.stdout + done.stderr
+    (directory / "printed.json").write_text(done.stdout)
+    return directory / "out"
+
+
+def test_for_programs_the_verdict_alone_is_on_standard_output(simulated: Path) -> None:
+    printed = (simulated.parent / "printed.json").read_bytes()
+    assert msgspec.json.decode(printed) == msgspec.json.decode((simulated / "verdict.json").read_bytes())
+    assert b'failures="0" errors="0"' in (simulated.parent / "junit.xml").read_bytes()
+
+
+def test_a_scenario_passes_with_the_files_of_the_other_worlds(simulated: Path) -> None:
+    verdict = msgspec.json.decode((simulated / "verdict.json").read_bytes())
+    assert verdict["world"] == "simulation"
+    assert verdict["leaderBefore"] != verdict["leaderAfter"]
+    assert {check["name"]: check["result"] for check in verdict["checks"]} == {
+        "linearizable": "pass",
+        "leaderChanged": "pass",
+        "failover": "pass",
+        "electionSafety": "pass",
+        "logMatching": "pass",
+        "memberInvariants": "pass",
+    }
+    names = {path.name for path in simulated.iterdir()}
+    assert names == {"verdict.json", "report.html", "events.ndjson", "history.ndjson", "run.json"}
+
+
+@pytest.fixture
+def another_system(tmp_path: Path) -> dict[str, str]:
+    """The environment of a Python without what macOS or Windows lack, children included."""
+    (tmp_path / "less").mkdir()
+    source = Path(__file__).with_name("another_system.py")
+    (tmp_path / "less" / "sitecustomize.py").write_text(source.read_text())
+    return {
+        "PYTHONPATH": str(tmp_path / "less"),
+        "PYTHONIOENCODING": "cp1252",
+        "PYTHONUTF8": "0",
+        "LC_ALL": "C",
+    }
+
+
+def test_the_same_seed_gives_the_same_history_on_another_system_and_another_seed_does_not(
+    tmp_path: Path, simulated: Path, another_system: dict[str, str]
+) -> None:
+    scenario = _file(tmp_path)
+    options = ("--world", "simulation", "--seed", 5, "--out", tmp_path / "same")
+    done = _run(scenario, *options, hash_seed="2", **another_system)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert _simulate(scenario, tmp_path / "another", seed=6) == 0
+
+    history = (simulated / "history.ndjson").read_bytes()
+    assert (tmp_path / "same" / "history.ndjson").read_bytes() == history
+    assert (tmp_path / "another" / "history.ndjson").read_bytes() != history
+
+
+def test_a_campaign_runs_its_processes_on_another_system(
+    tmp_path: Path, another_system: dict[str, str]
+) -> None:
+    command = [Path(sys.executable).with_name("faultlab"), "sim", "raft", "--seeds", "2", "--jobs", "2"]
+    done = subprocess.run(
+        [*command, "--out", tmp_path / "out"], capture_output=True, text=True, check=False, env=another_system
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "2 of 2 seeds" in done.stdout
+
+
+def test_a_guard_that_is_switched_off_is_a_fail_with_proof(tmp_path: Path) -> None:
+    scenario = _file(tmp_path, check_quorum="false", testing="{breakRule: staleReads}")
+
+    assert _simulate(scenario, tmp_path / "out") == 1
+
+    verdict = msgspec.json.decode((tmp_path / "out" / "verdict.json").read_bytes())
+    linearizable = next(check for check in verdict["checks"] if check["name"] == "linearizable")
+    assert linearizable["result"] == "fail"
+    assert linearizable["evidence"]
+
+
+def test_what_the_simulator_sees_broken_is_a_fail_as_well(tmp_path: Path) -> None:
+    scenario = _file(tmp_path, testing="{breakRule: commitWithoutMajority}")
+
+    assert _simulate(scenario, tmp_path / "out") == 1
+
+    verdict = msgspec.json.decode((tmp_path / "out" / "verdict.json").read_bytes())
+    (found,) = (check for check in verdict["checks"] if check["name"] == "memberInvariants")
+    assert found["result"] == "fail"
+
+
+def test_a_load_follows_its_shape_and_ends_by_itself_in_virtual_time_too(tmp_path: Path) -> None:
+    path = _file(tmp_path)
+    plan = "    shape: {steps: [{times: 0.5, duration: 2s}, {times: 1.5}]}\n    stop: {after: 4s}\n"
+    path.write_text(
+        path.read_text().replace("  warmUp:", plan + "  warmUp:").replace("    - {check: failover", "    #")
+    )
+    assert _simulate(path, tmp_path / "out", seed=5) == 0
+    events = [msgspec.json.decode(line) for line in (tmp_path / "out" / "history.ndjson").open("rb")]
+    began = next(event["time"] for event in events) + 1_000_000_000
+    (ended,) = (event for event in events if event["process"] == "nemesis")
+    assert ended["value"]["what"] == "ended"
+    assert 4.0 <= (ended["time"] - began) / 1e9 < 4.5
+
+    def invoked(from_s: float, until_s: float) -> int:
+        times = [(event["time"] - began) / 1e9 for event in events if event["type"] == "invoke"]
+        return sum(from_s <= time < until_s for time in times)
+
+    assert invoked(2.5, 3.5) > 2 * invoked(0.5, 1.5)
+
+
+def _two_systems(text: str) -> str:
+    system = text[text.index("    - apiVersion") : text.index("  load:")]
+    return text.replace("  load:", system.replace("name: demo", "name: other") + "  load:", 1)
+
+
+@pytest.mark.parametrize(
+    ("change", "options", "complaint"),
+    [
+        (str, ["--seed", "3"], "--seed applies only to a simulation"),
+        (str, ["--world", "simulation", "--context", "kind-x"], "leave --context out"),
+        (_two_systems, ["--world", "simulation"], "scenarios that create one RaftCluster"),
+        (lambda text: text.replace("users: 12", "users: many"), ["--world", "simulation"], "users"),
+        (
+            lambda text: text.replace(
+                "mode: constantRate, operationsPerSecond: 450", "mode: closedLoop"
+            ).replace("    keys:", "    shape: {waves: {times: 2, every: 9s}}\n    keys:"),
+            ["--world", "simulation"],
+            "can shape only a constant rate",
+        ),
+        (str, ["--world", "simulation", "--seed", "-5"], "--seed"),
+    ],
+)
+def test_what_cannot_be_simulated_is_refused_in_a_line(
+    tmp_path: Path,
+    change: object,
+    options: list[str],
+    complaint: str,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    path = _file(tmp_path)
+    assert callable(change)
+    path.write_text(change(path.read_text()))
+    monkeypatch.setattr(sys, "argv", ["faultlab", "run", str(path), *options])
+    monkeypatch.setattr(signal, "signal", lambda *_: None)  # those are pytest's here
+
+    with pytest.raises(SystemExit) as ended:
+        main()
+
+    assert ended.value.code == 2
+    assert complaint in capsys.readouterr().err
+
+
+def test_ctrl_c_is_handled_while_it_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    steps = []
+
+    def interrupted(_: SimulatedWorld, duration_s: float) -> None:
+        steps.append(duration_s)
+        signal.raise_signal(signal.SIGINT)
+
+    monkeypatch.setattr(SimulatedWorld, "advance", interrupted)
+    document = load_scenario(_file(tmp_path))
+
+    with pytest.raises(KeyboardInterrupt):
+        simulate_scenario(document, namespace=None, out=tmp_path / "out", seed=1, console=Console())
+
+    assert len(steps) == 1
+
+
+def test_the_simulator_keeps_only_a_window_of_the_log(tmp_path, monkeypatch):
+    monkeypatch.setattr("faultlab_cli.simulated.world.MAX_LOG_BYTES", 64 * 1024)
+    monkeypatch.setattr("faultlab.systems.raft.simulation.checks.safety.WINDOW", 50)
+    advance, kept, commits = SimulatedWorld.advance, [], []
+
+    def measured(world, duration_s):
+        advance(world, duration_s)
+        safety = world.sim.safety
+        logs = [view.log.terms for view in world.sim.observer.seen.values()]
+        kept.extend(map(len, [safety._entries, safety._durable, safety._committed, *logs]))
+        commits.append(safety.commit)
+
+    monkeypatch.setattr(SimulatedWorld, "advance", measured)
+    assert _simulate(_file(tmp_path), tmp_path / "out") == 0
+    assert max(kept) < commits[-1] / 2
+
+
+def _with_network_fault(tmp_path: Path, effects: str) -> Path:
+    path = _file(tmp_path)
+    start = path.read_text().partition("      fault:")[0]
+    fault = f"      fault: {{kind: NetworkFault, spec: {{mode: all, duration: 2s, {effects}}}}}\n"
+    path.write_text(f"{start}{fault}  settle: 1s\n  expect: [{{check: linearizable}}]\n")
+    return path
+
+
+def test_a_network_fault_acts_on_whole_messages(tmp_path: Path) -> None:
+    effects = 'delay: {time: 5ms}, duplicate: {percent: "100"}, reorder: {percent: "20"}'
+    assert _simulate(_with_network_fault(tmp_path, effects), tmp_path / "out") == 0
+    (fault,) = msgspec.json.decode((tmp_path / "out" / "run.json").read_bytes())["faults"]
+    duplicated, delayed, _ = map(int, re.findall(r"(\d+) messages", fault["measured"].replace(",", "")))
+    assert delayed >= 2 * duplicated > 200
+    assert "a mean delay of 5.0 ms" in fault["measured"]
+    assert (tmp_path / "out" / "report.html").read_text().count(">≈</td>") == 6
+
+
+def test_resets_cannot_be_simulated(tmp_path: Path) -> None:
+    with pytest.raises(CliError, match="does not support reset"):
+        _simulate(_with_network_fault(tmp_path, "reset: {}"), tmp_path / "out")
+
+
+@pytest.mark.parametrize(("kept", "said"), [(slice(-2), "has only"), (slice(0), "is missing or empty")])
+def test_a_copy_with_a_truncated_history_does_not_pass(simulated, tmp_path, kept, said) -> None:
+    copy = shutil.copytree(simulated, tmp_path / "copy")
+    assert judge_directory(copy).verdict == "Pass"
+    history = copy / "history.ndjson"
+    history.write_bytes(b"".join(history.read_bytes().splitlines(keepends=True)[kept]))
+    verdict = judge_directory(copy)
+    assert verdict.verdict == "Inconclusive"
+    assert f"history.ndjson {said}" in verdict.reasons[0]
+
+
+def test_an_unreadable_history_is_said_to_leave_the_earlier_verdict(simulated, tmp_path) -> None:
+    copy = shutil.copytree(simulated, tmp_path / "copy")
+    (copy / "history.ndjson").write_text('{"process"\n')
+    with pytest.raises(CliError, match=r"verdict\.json is still the earlier verdict"):
+        judge_folder(copy, None, Output.json)
+
+
+@pytest.mark.parametrize("share", [0.9, 0.4])
+def test_a_copy_with_truncated_events_neither_passes_nor_fails(simulated, tmp_path, share) -> None:
+    copy = shutil.copytree(simulated, tmp_path / "copy")
+    lines = (copy / "events.ndjson").read_bytes().splitlines(keepends=True)
+    kept = int(len(lines) * share)
+    (copy / "events.ndjson").write_bytes(b"".join(lines[:kept]))
+    verdict = judge_directory(copy)
+    assert verdict.verdict == "Inconclusive"
+    assert f"events.ndjson has only {kept}" in verdict.reasons[0]

@@ -1,0 +1,108 @@
+"""What keeps the operator's memory at rest low. Each program runs in a process of its own."""
+
+import asyncio
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from faultlab_operator.core import heap
+
+START = """
+import sys
+from types import SimpleNamespace
+from faultlab_operator import main
+
+def assemble_only(run):
+    from faultlab_operator.kube.sending import sender_for
+
+    async def connect():
+        connection = SimpleNamespace(server="http://127.0.0.1", proxy=None, tls=None, impersonation=[])
+        await sender_for(connection, "test").close()
+
+    run.close()
+    really_run(connect())
+
+really_run, main.asyncio.run = main.asyncio.run, assemble_only
+assert main.main([]) == 0
+"""
+"""The console script up to its first request."""
+
+HEAVY = {
+    "kubernetes.config",
+    "kubernetes.dynamic",
+    "kubernetes.stream",
+    "requests",
+    "oauthlib",
+    "jinja2",
+    "faultlab.systems.sharding.placement.space",
+}
+DEFERRED = "import sys; from faultlab_operator.core.lazy_packages import defer_package; defer_package('big')"
+
+
+def printed(program: str, folder: Path | None = None) -> list[str]:
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, cwd=folder)
+    assert done.returncode == 0, done.stderr
+    return done.stdout.split()
+
+
+def test_the_operator_starts_without_heavy_modules() -> None:
+    modules = set(printed(f"{START}print(*sys.modules)"))
+    assert {"kopf", "kubernetes.utils.quantity", "faultlab_operator.http.server"} <= modules
+    assert not HEAVY & modules
+
+
+def test_the_operator_starts_without_the_validators_of_its_kinds() -> None:
+    program = f"""{START}
+from faultlab_operator.faults.resource import FaultStatus
+from faultlab_operator.resources.base import Resource
+
+print(*(each.__name__ for each in (FaultStatus, *Resource.__subclasses__()) if each.__pydantic_complete__))
+"""
+    assert printed(program) == []
+
+
+def test_the_rest_of_kubernetes_still_loads_when_it_is_asked_for() -> None:
+    program = f"""{START}
+import kubernetes
+print(kubernetes.config.load_kube_config.__name__, kubernetes.utils.parse_quantity("1Ki"))
+print(kubernetes.__project__, kubernetes.watch.Watch.__name__)
+"""
+    assert printed(program) == ["load_kube_config", "1024", "kubernetes", "Watch"]
+
+
+@pytest.fixture
+def folder(tmp_path: Path) -> Path:
+    """Holds the package `big`."""
+    (tmp_path / "big").mkdir()
+    (tmp_path / "big/__init__.py").write_text("from . import part\nprint('ran')\nVERSION = 1")
+    (tmp_path / "big/part.py").write_text("VALUE = 2")
+    return tmp_path
+
+
+def test_a_deferred_package_runs_once_and_only_for_a_name_of_its_own(folder: Path) -> None:
+    program = f"{DEFERRED}; import big; print(big.part.VALUE); print(big.VERSION, hasattr(big, 'other'))"
+    assert printed(program, folder) == ["2", "ran", "1", "False"]
+
+
+def test_a_package_that_is_already_imported_stays(folder: Path) -> None:
+    assert printed(f"import big; {DEFERRED}; print(sys.modules['big'] is big)", folder) == ["ran", "True"]
+
+
+def test_a_package_that_is_not_installed_stays_missing(tmp_path: Path) -> None:
+    assert printed(f"{DEFERRED}; print('big' in sys.modules)", tmp_path) == ["False"]
+
+
+async def test_the_heap_is_trimmed_again_and_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    trims: asyncio.Queue[None] = asyncio.Queue()
+    trim = heap.trim
+    monkeypatch.setattr(heap, "FIRST_TRIM_S", 0)
+    monkeypatch.setattr(heap, "TRIM_S", 0)
+    monkeypatch.setattr(heap, "trim", lambda: trims.put_nowait(trim()))
+    task = asyncio.create_task(heap.keep_trimmed())
+    try:
+        for _ in range(2):
+            await asyncio.wait_for(trims.get(), 30)
+    finally:
+        task.cancel()

@@ -1,0 +1,43 @@
+"""The partition reconciler at work, as the work queue has it."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Any
+
+from faultlab_operator.core import Key
+from faultlab_operator.faults.reconciler import FaultReconciler
+
+from tests.unit.operator.faults.fakes import Lab, loop_time
+
+MINORITY = {"type": "minority", "with": {"role": "leader"}, "size": 2}
+
+
+@asynccontextmanager
+async def driven(lab: Lab, *keys: Key) -> AsyncIterator[FaultReconciler]:
+    """Reconciles the keys as the work queue does."""
+    reconciler = FaultReconciler(lab.services, lab.agents)  # type: ignore[arg-type]
+
+    async def drive(key: Key) -> None:
+        while True:
+            again = await reconciler.reconcile(key)
+            await asyncio.sleep(0.02 if again is None else min(again, 0.05))
+
+    tasks = [asyncio.create_task(drive(key)) for key in keys]
+    try:
+        yield reconciler
+    finally:
+        for task in tasks:
+            task.cancel()
+        results = await asyncio.gather(*tasks, return_exceptions=True)
+        await reconciler.close()
+        for result in results:
+            if not isinstance(result, asyncio.CancelledError):
+                raise AssertionError("a reconcile failed") from result  # type: ignore[misc]
+
+
+async def until(what: Callable[[], Any], within_s: float = 5.0) -> None:
+    deadline = loop_time() + within_s
+    while not what():
+        assert loop_time() < deadline, "it did not come to be in time"
+        await asyncio.sleep(0.01)

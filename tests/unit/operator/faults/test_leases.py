@@ -1,0 +1,185 @@
+"""What a node's agent is told, and until when something may stand there, with a clock of the test's own."""
+
+import asyncio
+
+import pytest
+
+from faultlab_chaos.contract.wire import (
+    InjectionsStatus,
+    InjectionState,
+    PartitionInjection,
+    PodRef,
+    WantedInjections,
+)
+from faultlab_operator.faults import leases
+from faultlab_operator.faults.errors import AgentError
+from faultlab_operator.faults.leases import LEASE_S, Leases, NodeLease
+
+from tests.support.fake_clocks import ManualClock
+
+FAULT = PartitionInjection("lab/cut/1", 3000, ())
+
+
+class OneAgent:
+    """An agent whose clock shows something else than the operator's."""
+
+    def __init__(self, clock: ManualClock, ahead_s: float) -> None:
+        self.clock = clock
+        self.ahead_s = ahead_s
+        self.fails: AgentError | None = None
+        self.sent: list[WantedInjections] = []
+        self.states: tuple[InjectionState, ...] = ()
+
+    async def active(self, _node: str) -> InjectionsStatus:
+        if self.fails:
+            raise self.fails
+        return InjectionsStatus((), self.clock_ms())
+
+    async def put(self, _node: str, wanted: WantedInjections) -> InjectionsStatus:
+        self.sent.append(wanted)
+        if self.fails:
+            raise self.fails
+        return InjectionsStatus(self.states, self.clock_ms())
+
+    def clock_ms(self) -> int:
+        return int((self.clock.elapsed_s + self.ahead_s) * 1000)
+
+
+@pytest.fixture
+def clock() -> ManualClock:
+    return ManualClock(100.0)
+
+
+async def answered(lease: NodeLease) -> None:
+    """Waits for the next answer or failure."""
+    async with asyncio.timeout(5):
+        await lease.next_answer
+
+
+async def test_a_request_to_an_agent_is_valid_for_a_second_of_its_own_clock(clock: ManualClock) -> None:
+    agent = OneAgent(clock, ahead_s=5000.0)
+    lease = NodeLease("node-0", agent, clock)  # type: ignore[arg-type]
+    lease.want((FAULT,))
+    running = asyncio.create_task(lease.run())
+    try:
+        await answered(lease)
+        assert agent.sent[-1].valid_until_ms == agent.clock_ms() + 1000
+        agent.ahead_s = 1.0  # Another agent on another machine of this name: its answer counts from now on.
+        agent.fails = AgentError("gone")
+        lease.want(())
+        await answered(lease)
+        agent.fails = None
+        clock.elapsed_s += 0.5
+        lease.want((FAULT,))
+        await answered(lease)
+        assert agent.sent[-1].valid_until_ms == agent.clock_ms() + 1000
+    finally:
+        running.cancel()
+
+
+@pytest.mark.parametrize(("unsure", "free_after_s"), [(True, 1.0 + LEASE_S), (False, 0.0)])
+async def test_a_request_with_an_unknown_outcome_may_be_active_for_a_lease_after_its_deadline(
+    clock: ManualClock, unsure: bool, free_after_s: float
+) -> None:
+    agent = OneAgent(clock, ahead_s=0.0)
+    lease = NodeLease("node-0", agent, clock)  # type: ignore[arg-type]
+    running = asyncio.create_task(lease.run())
+    try:
+        await answered(lease)
+        clock.elapsed_s += LEASE_S
+        agent.fails = AgentError("no answer", unsure=unsure)
+        lease.want((FAULT,))
+        await answered(lease)
+        assert lease.free_at() - clock.elapsed_s == pytest.approx(free_after_s)
+    finally:
+        running.cancel()
+
+
+async def test_a_pod_that_could_not_be_hit_is_tried_again_long_before_the_next_renewal(
+    clock: ManualClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(leases, "RENEW_EVERY_S", 60.0)
+    agent = OneAgent(clock, ahead_s=0.0)
+    pod = PodRef("lab", "demo-0", "just-started")
+    agent.states = (
+        InjectionState(FAULT.id, leases.OWNER, pod, applied=False, message="no such container"),
+        InjectionState(FAULT.id, leases.OWNER, pod, applied=True),  # the one before it was killed
+    )
+    lease = NodeLease("node-0", agent, clock)  # type: ignore[arg-type]
+    lease.want((FAULT,))
+    running = asyncio.create_task(lease.run())
+    try:
+        await answered(lease)
+        await answered(lease)
+        assert len(agent.sent) == 2
+    finally:
+        running.cancel()
+
+
+async def test_a_fault_that_is_dropped_after_its_lease_had_run_out_is_known_to_have_lapsed(
+    clock: ManualClock,
+) -> None:
+    agent = OneAgent(clock, ahead_s=0.0)
+    lease = NodeLease("node-0", agent, clock)  # type: ignore[arg-type]
+    lease.want((FAULT,))
+    running = asyncio.create_task(lease.run())
+    try:
+        await answered(lease)
+        assert not lease.overdue(FAULT.id)
+        agent.fails = AgentError("gone")
+        clock.elapsed_s += LEASE_S + 0.1
+        assert lease.overdue(FAULT.id)
+        lease.want(())
+        assert lease.lapsed == {FAULT.id}
+    finally:
+        running.cancel()
+
+
+class TwoAgents:
+    """Two nodes' agents behind one client."""
+
+    def __init__(self, clock: ManualClock) -> None:
+        self.of = {name: OneAgent(clock, ahead_s=0.0) for name in ("near", "far")}
+
+    async def active(self, node: str) -> InjectionsStatus:
+        return await self.of[node].active(node)
+
+    async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
+        return await self.of[node].put(node, wanted)
+
+    def sent(self, node: str) -> list[str]:
+        """The faults that the agent was told of last."""
+        return [each.id for each in self.of[node].sent[-1].injections]
+
+
+async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that_node_is_back(
+    clock: ManualClock,
+) -> None:
+    other = PartitionInjection("lab/other/1", 3000, ())
+    agents = TwoAgents(clock)
+    wanted = {"near": (FAULT, other), "far": (FAULT,)}
+    leases = Leases(agents, clock, lambda: wanted)  # type: ignore[arg-type]
+    try:
+        leases.sync()
+        assert not await leases.settle(leases.nodes_of(FAULT.id), 5)
+        agents.of["far"].fails = AgentError("gone")
+        clock.elapsed_s += LEASE_S - 0.1
+        leases.sync()
+        assert FAULT in leases.node("near").requested, "within the lease nothing is lost"
+        await leases.node("near").next_answer
+        clock.elapsed_s += 0.2
+        leases.sync()
+        assert not await leases.settle([leases.node("near")], 5)
+        assert agents.sent("near") == [other.id]
+        clock.elapsed_s += 10 * LEASE_S
+        leases.sync()
+        assert [lease.node for lease in leases.overdue(FAULT.id)] == ["far"], "what is withheld is not lost"
+        agents.of["far"].fails = None
+        await leases.node("far").next_answer
+        assert agents.sent("far") == [FAULT.id]
+        leases.sync()
+        assert not await leases.settle(leases.nodes_of(FAULT.id), 5)
+        assert agents.sent("near") == [FAULT.id, other.id]
+        assert leases.interrupted(FAULT.id)
+    finally:
+        await leases.close()

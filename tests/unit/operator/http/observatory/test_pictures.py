@@ -1,0 +1,139 @@
+"""The systems' pictures and the top of a verdict, in a real browser."""
+
+import json
+from collections.abc import Iterator
+from typing import Any
+
+import msgspec
+import pytest
+
+from faultlab.contract.lesson import Lesson, Remedy
+from faultlab.contract.member import MemberStatus
+from faultlab.contract.observatory import Bundle, Change, Edge, Fault, Gone, Load, LogEnds, Tick, Tile
+from faultlab.contract.run import MemberView
+from faultlab_operator.core import Key
+from faultlab_operator.replay.view_model import drawing_of, intended, places_of, system_document
+from faultlab_operator.runs.scenario_spec import ExpectEntry
+from faultlab_operator.systems import SYSTEMS
+
+from tests.unit.operator.http.browser import CHROMIUM, Browser
+from tests.unit.operator.http.example_lab import PREFIX, serving_example
+from tests.unit.operator.http.labels import FLAWS
+
+pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
+
+LARGE = [
+    ("RaftCluster", {"replicas": 7}),
+    ("QuorumStore", {"members": 9}),
+    ("ByzantineGroup", {"members": 7}),
+    ("OrderProcessing", {"transactions": "saga", "readModel": {}}),
+]
+DRAWN = "new Promise(then => requestAnimationFrame(() => requestAnimationFrame(then)))"
+
+
+def under_faults(kind: str, spec: dict[str, Any], namespace: str, at_ms: int) -> Iterator[Change]:
+    """A system with a load, whose first member leads and is cut off, and whose last is paused."""
+    manifest = {"kind": kind, "metadata": {"name": "demo"}, "spec": spec}
+    names = SYSTEMS[kind].topology.members(manifest)
+    if not names:  # Its members are other people's pods.
+        return
+    views = {}
+    for name in names:
+        role = "leader" if name == names[0] else "preCandidate"
+        views[name] = MemberView(name, True, MemberStatus(system="", member=name, role=role, term=12))
+    key = Key(kind, namespace, "demo")
+    system = system_document(key, at_ms, views, places_of(manifest), ready=True, drawing=drawing_of(manifest))
+    yield system
+    yield Load(at_ms, f"LoadTest/{namespace}/demo", system.id, phase="running", users=120)
+    yield Tick(at_ms, logs={system.id: dict.fromkeys(names, LogEnds(last=125_000, committed=124_998))})
+    edges = tuple(Edge(names[0], other) for other in names[1:])
+    yield Fault(at_ms, f"Cut/{namespace}/cut", "Cut", "standing", system=system.id, edges=edges)
+    yield Fault(at_ms, f"Stop/{namespace}/stop", "Stop", "standing", "", system.id, names[-1:], "paused")
+
+
+def on_the_wire(value: object) -> Any:
+    return json.loads(msgspec.json.encode(value))
+
+
+async def test_no_label_of_any_system_overlaps_or_is_cut_off(chromium: Browser) -> None:
+    async with serving_example() as lab:
+        lab.changes = [
+            on_the_wire(change)
+            for number, (kind, spec) in enumerate([*((kind, {}) for kind in SYSTEMS), *LARGE])
+            for change in under_faults(kind, spec, f"n{number}", lab.until_ms)
+        ]
+        systems = sum(change["type"] == "system" for change in lab.changes)
+        await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/")
+        await chromium.until(f"document.querySelectorAll('.member.struck').length === {systems}")
+        # Each as wide as if it were the only one.
+        await chromium.run("document.querySelector('.systems').style.display = 'block'")
+        flaws = []
+        for width in (1400, 390):
+            await chromium.send(
+                "Emulation.setDeviceMetricsOverride",
+                width=width,
+                height=900,
+                deviceScaleFactor=1,
+                mobile=False,
+            )
+            await chromium.run(DRAWN)
+            flaws += [f"at {width} pixels: {flaw}" for flaw in await chromium.run(FLAWS)]
+        assert not flaws, "\n".join(flaws)
+        assert chromium.complaints == []
+
+        await chromium.run("document.querySelector('.member .name').setAttribute('y', -200)")
+        assert any("is cut off" in flaw for flaw in await chromium.run(FLAWS))
+
+
+async def test_a_run_says_what_it_is_to_show_and_ends_with_its_lesson_and_picture(chromium: Browser) -> None:
+    remedy = Remedy("Fence the old leader", "faultlab run postgres-fenced")
+    lesson = Lesson(
+        "Two leaders", "shown", "Shown: 68 <b>writes</b> lost.", "The cut did it.", remedies=(remedy,)
+    )
+    async with serving_example() as lab:
+        runs = [change for change in lab.changes if change["type"] == "run"]
+        for run in runs:
+            run.update(expects=["anomaly splitBrain"], intended=intended([ExpectEntry(anomaly="splitBrain")]))
+        runs[-1].update(lesson=on_the_wire(lesson), tiles=on_the_wire([Tile("Writes lost", "68", True)]))
+        end_ms = lab.changes[-1]["atMs"]
+        lab.changes.append(on_the_wire(Gone(end_ms, lab.fault["system"])))
+
+        await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/")
+        before = await chromium.until(
+            "document.querySelector('.checks') && document.querySelector('.run').innerText"
+        )
+        assert "What it is meant to show" in before
+        assert "must hold" not in before
+        assert "anomaly" not in before
+
+        lab.until_ms = end_ms
+        await chromium.until("document.querySelector('.last')?.hidden === false")
+        assert await chromium.run("document.querySelectorAll('.member').length") == 5
+        assert await chromium.run("document.querySelector('.empty').hidden")
+        assert await chromium.run("document.querySelector('.verdict.shown').innerText") == "Pass"
+        top = await chromium.run("document.querySelector('.run-lesson').innerText")
+        expected = [lesson.happened, lesson.cause, "What prevents it", remedy.title, remedy.command, "Copy"]
+        assert [line for line in top.splitlines() if line] == [*expected, "Writes lost", "68"]
+        assert "Fault: demo-0" in await chromium.run("document.querySelector('.events').innerText")
+
+
+async def test_a_large_system_is_drawn_by_workload_with_the_pods_that_are_cut_off(chromium: Browser) -> None:
+    workloads = {f"{name}-{number}": name for name in ("web", "api") for number in range(100)}
+    statuses = {pod: MemberStatus(system="", member=pod, ready=pod != "api-7") for pod in workloads}
+    views = {pod: MemberView(pod, True, status) for pod, status in statuses.items()}
+    near, far = tuple(workloads)[:60], tuple(workloads)[60:]
+    async with serving_example() as lab:
+        key, at_ms = Key("ExistingSystem", "shop", "shop"), lab.until_ms
+        system = system_document(key, at_ms, views, {}, ready=True, workloads=workloads)
+        bundles = (Bundle(near, far), Bundle(far, near))
+        cut = Fault(at_ms, "Cut/shop/cut", "Cut", "standing", "", system.id, near, bundles=bundles)
+        lab.changes = [on_the_wire(system), on_the_wire(cut)]
+        await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/")
+        await chromium.until("document.querySelectorAll('.pod.hit').length === 60")
+        titles = await chromium.run("[...document.querySelectorAll('.workload p')].map(p => p.innerText)")
+        assert titles == ["api 99 of 100 pods up", "web 100 pods · 60 cut off"]
+        assert (
+            await chromium.run("document.querySelector('.faults').innerText") == "60 pods of web are cut off"
+        )
+        assert await chromium.run("document.querySelectorAll('.topology .link').length") == 0
+        assert chromium.complaints == []

@@ -1,0 +1,184 @@
+"""The pages in a real browser, under the policies that they are served with."""
+
+import asyncio
+import json
+import os
+import subprocess
+import sys
+import time
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+
+import aiohttp
+import msgspec
+import pytest
+import pytest_asyncio
+
+from faultlab.contract.load_timeline import LabNews
+from faultlab.contract.observatory import Lab as LabDocument
+from faultlab.contract.observatory import Mark, Member, System
+from faultlab.contract.ports import LOCUST_PORT
+from faultlab_operator.http.server import Pages, start
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge_run import judge_directory
+from faultlab_operator.replay.playback import replay
+from faultlab_operator.report.comparison import Judged, render_comparison
+
+from tests.unit.operator.http.browser import CHROMIUM, Browser
+from tests.unit.operator.http.pages_lab import Lab
+from tests.unit.operator.http.test_locust_proxy import put_load
+from tests.unit.operator.judge.sample import sample
+from tests.unit.workloads.load.fake_member import serving as serving_member
+from tests.unit.workloads.load.fake_member import store as answers
+
+pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
+
+POD_ADDRESS = "127.77.4.1"
+
+
+@pytest_asyncio.fixture
+async def pages(lab: Lab) -> AsyncIterator[Pages]:
+    made = await start(lab.services, lab.store, lambda: None)
+    yield made
+    await made.close()
+
+
+@pytest.fixture
+def locust(tmp_path: Path) -> Iterator[None]:
+    """A real load on the port that a load pod has."""
+    with serving_member(answers()) as member:
+        config = {
+            "name": "demo", "users": 3, "dataDir": str(tmp_path), "keys": {"count": 5},
+            "members": [{"name": "m-0", "host": "127.0.0.1", "clientPort": member.port}],
+            "arrival": {"mode": "constantRate", "operationsPerSecond": 50},
+        }  # fmt: skip
+        file = tmp_path / "config.json"
+        file.write_text(json.dumps(config))
+        process = subprocess.Popen(
+            [
+                sys.executable, "-c", "from faultlab.load.main import main; main()", "--config", str(file),
+                "--listen", POD_ADDRESS, "--port", str(LOCUST_PORT),
+            ],
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            env=os.environ | {"NO_PROXY": "*"},
+        )  # fmt: skip
+        yield
+        process.terminate()
+        process.wait(15)
+
+
+async def test_the_index_follows_what_happens_and_runs_no_strangers_markup(
+    lab: Lab, pages: Pages, chromium: Browser
+) -> None:
+    await chromium.open(f"http://127.0.0.1:{pages.port}/runs")
+    assert "kubectl apply -f" in await chromium.run("document.body.innerText")
+    lab.scenario("run", "one", "Fault", title='<img src=x onerror="document.title=1">')
+    await chromium.until("document.querySelector('.phase')?.innerText === 'Fault'")
+    assert "<img src=x" in await chromium.run("document.body.innerText")
+    lab.keep("run", "old", title="</main><script>document.title = 'bad'</script>", minutes=1)
+    await chromium.until("document.body.innerText.includes('Finished runs')")
+    assert await chromium.run("document.title") == "(1) Faultlab"
+    assert chromium.complaints == []
+
+
+async def test_the_index_says_when_the_lab_is_away(pages: Pages, chromium: Browser) -> None:
+    await chromium.open(f"http://127.0.0.1:{pages.port}/runs")
+    assert await chromium.run("document.getElementById('away').hidden")
+    await pages.close()
+    await chromium.until("!document.getElementById('away').hidden")
+
+
+async def test_a_report_works_under_its_policy_and_reaches_nothing(
+    lab: Lab, pages: Pages, chromium: Browser
+) -> None:
+    path = lab.keep("run", "one")
+    sample().write(path)
+    await asyncio.to_thread(judge_directory, path)
+    await chromium.open(f"http://127.0.0.1:{pages.port}/v1/runs/one/artifacts/report.html")
+    # The page's own picture, in the middle of the fault, and it plays.
+    await chromium.until("document.querySelectorAll('.replay .member').length === 5")
+    assert await chromium.run("document.querySelector('.member.leader .name').textContent") == "demo-2"
+    before = await chromium.run("document.querySelector('.replay input[type=range]').value")
+    await chromium.run("document.querySelector('.replay .play').click()")
+    await chromium.until(f"document.querySelector('.replay input[type=range]').value > {before}")
+    assert chromium.complaints == []
+    assert await chromium.run("window.origin") == "null"
+    assert await chromium.run("fetch('/v1/runs').then(() => 'read', () => 'refused')") == "refused"
+
+
+async def test_two_runs_are_played_by_one_hand_from_a_file(tmp_path: Path, chromium: Browser) -> None:
+    both = []
+    for name in ("before", "after"):
+        folder = tmp_path / name
+        folder.mkdir()
+        sample().write(folder)
+        verdict = await asyncio.to_thread(judge_directory, folder)
+        both.append(Judged(load_run(folder), verdict, replay(folder).changes))
+    page = tmp_path / "comparison.html"
+    page.write_text(render_comparison(*both))
+    await chromium.open(page.as_uri())
+    await chromium.until("document.querySelectorAll('.replay .member.leader').length === 2")
+    seek = "(slider => {slider.value = slider.min; slider.dispatchEvent(new Event('input'))})"
+    await chromium.run(f"{seek}(document.querySelector('.replay input[type=range]'))")
+    await chromium.until("document.querySelectorAll('.replay .member.leader').length === 0")
+    assert chromium.complaints == []
+
+
+@pytest.mark.usefixtures("locust")
+async def test_locusts_own_page_works_under_its_prefix(lab: Lab, pages: Pages, chromium: Browser) -> None:
+    put_load(lab, "demo", POD_ADDRESS)
+    base = f"http://127.0.0.1:{pages.locust_port}"
+    await _answers(f"{base}/lab/demo-load/faultlab/status")
+    await chromium.open(f"{base}/")
+    assert await chromium.run("location.pathname") == "/lab/demo-load/"
+    await chromium.until("document.body.innerText.includes('RUNNING')")
+    counted = "+(document.body.innerText.match(/RPS\\s+([0-9.]+)/)?.[1] ?? 0)"
+    await chromium.until(f"{counted} > 10")
+    await _press(chromium, "Edit")
+    await _press(chromium, "Update")
+    await chromium.until("performance.getEntriesByType('resource').some(e => e.name.endsWith('/swarm'))")
+    await _press(chromium, "Charts")
+    await chromium.until("document.querySelectorAll('canvas, svg').length > 3")
+    await _press(chromium, "Stop")
+    # Locust's page polls only while users run, so it keeps whichever later state it sees first.
+    await chromium.until("/CLEANUP|STOPP(ED|ING)/.test(document.body.innerText)")
+    await chromium.until("fetch('stats/requests').then(r => r.json()).then(r => r.state === 'stopped')")
+    await _press(chromium, "Faults")
+    await _tell(f"{base}/lab/demo-load/faultlab/lab")
+    tab = "document.querySelector('iframe').contentDocument"
+    await chromium.until(f"{tab}?.body?.innerText?.includes('m-0 was elected')")
+    assert await chromium.run(f"{tab}.querySelector('nav a').href") == "http://lab.test/"
+    await chromium.until(
+        f"/m-0 [0-9]+ a second/.test({tab}.querySelector('canvas[aria-label*=m-0]')?.ariaLabel)"
+    )
+    assert [each for each in chromium.complaints if "favicon" not in each] == []
+
+
+async def _tell(url: str) -> None:
+    """As the operator tells a load what happens around it."""
+    now_ms = time.time_ns() // 1_000_000
+    system = System(now_ms, "RaftCluster/lab/demo", "RaftCluster", "lab", "demo", members=(Member("m-0"),))
+    elected = Mark(now_ms, "LeaderElected", "m-0 was elected", of=system.id, member="m-0")
+    news = LabNews((LabDocument(now_ms, systems=(system,)), elected), "http://lab.test/")
+    async with aiohttp.ClientSession() as http, http.post(url, data=msgspec.json.encode(news)) as answer:
+        assert answer.status == 202
+
+
+async def _press(chromium: Browser, name: str) -> None:
+    """The button or tab of this name."""
+    found = (
+        "[...document.querySelectorAll('button, [role=tab], a')]"
+        f".find(e => e.innerText.trim().toLowerCase() === {name.lower()!r} && !e.disabled)"
+    )
+    await chromium.until(f"!!{found}")
+    await chromium.run(f"{found}.click()")
+
+
+async def _answers(url: str) -> None:
+    async with asyncio.timeout(30), aiohttp.ClientSession() as http:
+        while True:
+            async with http.get(url) as answer:
+                if answer.status == 200:
+                    return
+            await asyncio.sleep(0.1)

@@ -1,0 +1,172 @@
+"""One declaration for each check, records that say what they are about, and what earlier releases wrote."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from faultlab.contract.lesson import Damage, Figure
+from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab_operator.judge.checks import general
+from faultlab_operator.judge.declared import NUMBERS, declaration
+from faultlab_operator.judge.expectations import names_of_anomalies, names_of_checks
+from faultlab_operator.judge.invariants import INVARIANTS, InvariantResult, Scope
+from faultlab_operator.judge.released import upgraded
+from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.checks import Check, OfHistory, Outcome, Violation
+from faultlab_operator.systems.contract import (
+    Checks,
+    HistoryCheck,
+    LoadProfile,
+    MembersCheck,
+    MembersMeasure,
+    System,
+)
+
+from tests.unit.operator.judge.sample import SPEC, S
+from tests.unit.operator.judge.short_run import judged, short_run
+
+RAFT = SYSTEMS["RaftCluster"]
+WORDS = {"name": "paid", "question": "Was all paid?", "held": "all was paid", "violated": "some was not paid"}
+UNPAID = Figure("unpaid", "Unpaid", 3, "dollars", harm=True)
+
+
+def records_with(system: System, expect: list[dict], folder: Path, monkeypatch) -> dict[str, CheckRecord]:
+    """Judges a run as if the system were in the table in Raft's place."""
+    monkeypatch.setitem(SYSTEMS, "RaftCluster", system)
+    for check in system.checks.declared:
+        if isinstance(check.by, OfHistory):
+            monkeypatch.setitem(general.CHECKS, check.name, general.own_checks()[check.name])
+        else:
+            monkeypatch.setitem(INVARIANTS if check.invariant else NUMBERS, check.name, check)
+    made = short_run()
+    made.change(spec={**SPEC, "expect": expect})
+    return {record.check: record for record in judged(made, folder).checks}
+
+
+@pytest.mark.parametrize("word", WORDS)
+def test_a_check_without_words_cannot_exist(word: str) -> None:
+    with pytest.raises(ValueError, match=f"needs words for: {word}"):
+        Check(**{**WORDS, word: ""}, by=None)
+
+
+def test_no_two_checks_share_a_name_or_an_anomaly() -> None:
+    declared = [check.name for system in SYSTEMS.values() for check in system.checks.declared]
+    for names in (declared, names_of_checks(), names_of_anomalies()):
+        assert len(set(names)) == len(names)
+    assert declaration("freshReads").anomaly == "staleRead"
+    assert (declaration("logMatching").invariant, declaration("countedOnce").invariant) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("outcome", "result", "message", "clause"),
+    [
+        (Outcome(1), "pass", "the only operation to check does not violate it", None),
+        (Outcome(0), "unknown", "no operation could have violated it", None),
+        (Outcome(9, undecided="the audit failed"), "unknown", "the audit failed", None),
+        (Outcome(9, Violation("o1 was free", ())), "fail", "o1 was free", "some was not paid"),
+        (
+            Outcome(9, Violation("o1", (), Damage(3, "dollars", "$3 went unpaid"))),
+            "fail",
+            "o1",
+            "$3 went unpaid",
+        ),
+    ],
+)
+def test_the_outcome_of_a_systems_check_reaches_its_record(
+    outcome: Outcome, result: str, message: str, clause: str | None, tmp_path: Path, monkeypatch
+) -> None:
+    check = Check(**WORDS, by=OfHistory(lambda _: outcome._replace(figures=(UNPAID,))))
+    system = RAFT._replace(checks=Checks([check]))
+    record = records_with(system, [{"check": "paid"}], tmp_path, monkeypatch)["paid"]
+    assert (record.result, record.message, record.figures) == (result, message, (UNPAID,))
+    assert (record.damage and record.damage.clause) == clause
+    assert record.exercised == bool(outcome.checked)
+
+
+def test_the_damage_of_several_systems_adds_up_and_names_each() -> None:
+    def broken(count: int) -> CheckRecord:
+        damage = Damage(count, "count", f"{count} holds overlapped", (count * S,))
+        return CheckRecord("mutualExclusion", "fail", 9, 0.0, damage=damage, figures=(UNPAID,))
+
+    found = {Scope("redis", None): broken(3), Scope("etcd", None): broken(2)}
+    total = InvariantResult("mutualExclusion", found).of_all()
+    clause = "3 holds overlapped (redis) and 2 holds overlapped (etcd)"
+    assert (total.damage, total.figures[0].value) == (Damage(5, "count", clause, (2 * S, 3 * S)), 6)
+
+
+def test_a_system_written_for_an_earlier_release_is_judged_as_before(tmp_path: Path, monkeypatch) -> None:
+    system = System(
+        resource=RAFT.resource,
+        reconciler=RAFT.reconciler,
+        members=RAFT.topology.members,
+        doors=RAFT.clients.endpoints,
+        leader_title="chief",
+        checks={
+            "quiet": MembersCheck("Nobody spoke.", lambda events: (7, ("one spoke", events[:1])), "noise")
+        },
+        judges={"replaced": HistoryCheck("Holds.", lambda _: (1, None))},
+    )._replace(
+        judges={"answered": HistoryCheck("All were answered.", lambda run: (len(run.operations), None))},
+        measures={"skew": MembersMeasure("Was it even?", lambda _: (2.0, "twice the mean"))},
+        load_profile=lambda _: LoadProfile(10),
+    )
+    assert (system.display.leader_title, system.leader_title) == ("chief", "chief")
+    assert [check.name for check in system.checks.declared] == ["quiet", "answered", "skew"]
+    expect = [{"anomaly": "noise"}, {"check": "answered"}, {"check": "skew", "atMost": "1.5"}]
+    records = records_with(system, expect, tmp_path, monkeypatch)
+    assert [(each.name, each.result, each.damage and each.damage.clause) for each in records.values()] == [
+        ("anomaly noise", "pass", "quiet was violated"),
+        ("answered", "pass", None),
+        ("skew", "fail", "skew was violated"),
+    ]
+    assert len(records["quiet"].evidence["events"]) == 1
+
+
+def test_a_system_refuses_unknown_and_missing_fields() -> None:
+    with pytest.raises(TypeError, match="no field speeks"):
+        RAFT._replace(speeks=lambda _: "redis")
+    with pytest.raises(TypeError, match="needs clients"):
+        System(RAFT.resource, RAFT.reconciler, RAFT.topology.members)
+
+
+@pytest.fixture(scope="module")
+def verdict(tmp_path_factory: pytest.TempPathFactory) -> VerdictDocument:
+    return judged(short_run(), tmp_path_factory.mktemp("run"))
+
+
+IDLE = "etcd: nobody wrote after a later holder had entered, so there was nothing to refuse"
+
+
+@pytest.mark.parametrize(
+    ("name", "result", "message", "fields", "violated"),
+    [
+        ("linearizable", "fail", "", {"check": "linearizable"}, True),
+        ("p99 of GET /a b during fault", "pass", "", {"check": "p99", "part": "GET /a b"}, False),
+        ("anomaly staleRead", "pass", "", {"check": "freshReads", "anomaly": "staleRead"}, True),
+        ("anomaly staleRead", "fail", "", {"check": "freshReads", "anomaly": "staleRead"}, False),
+        ("ofAnotherLab", "fail", "", {"check": "ofAnotherLab"}, True),
+        (
+            "anomaly staleWriteAccepted of etcd",
+            "pass",
+            f"prevented by fencing=true - {IDLE}",
+            {
+                "check": "staleWritesRefused",
+                "part": "etcd",
+                "prevented_by": "fencing=true",
+                "exercised": False,
+            },
+            False,
+        ),
+    ],
+)
+def test_a_record_of_an_earlier_release_gets_the_fields_from_its_name(
+    name: str, result: Any, message: str, fields: dict[str, Any], violated: bool, verdict: VerdictDocument
+) -> None:
+    old = CheckRecord(name, result, 1, 0.0, message)
+    verdict = replace(verdict, checks=(old,))
+    (record,) = upgraded(verdict).checks
+    assert record == replace(record, **fields)
+    assert (record.damage is not None) == violated
+    assert upgraded(upgraded(verdict)) == upgraded(verdict)

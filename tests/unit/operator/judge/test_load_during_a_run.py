@@ -1,0 +1,258 @@
+"""A run proves only what its load could see: silence, changes from outside, machines that are too slow."""
+
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from faultlab.contract.load import Arrival, LoadChange, LoadPace, LoadStatus, LoadWindow
+from faultlab.contract.run import VerdictDocument
+from faultlab.history.events import Event
+from faultlab.history.operations import Operation
+from faultlab_operator.api import ScenarioSpec
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.load_calibration import LATE_MS, calibration_notes
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.verdict import judge
+from faultlab_operator.judge.windows import steady_window
+from faultlab_operator.scenario.load_calibration import reduced_rate
+
+from tests.unit.operator.judge.sample import CUT_AT, HEALED_AT, LOAD_ENDS, MS, SPEC, S, Sample, sample
+
+CUT_OFF = ("demo-0", "demo-1")
+
+
+def judged(made: Sample, directory: Path) -> VerdictDocument:
+    return judge(load_run(made.write(directory)), faultlab_checker, time.monotonic() + 20)
+
+
+def without(made: Sample, gone: Callable[[Event], bool]) -> Sample:
+    """As if the operations whose invocation is `gone` had never been made."""
+    kept, dropped = [], set()
+    for event in made.history:
+        if event.type == "invoke":
+            (dropped.add if gone(event) else dropped.discard)(event.process)
+        if event.process not in dropped:
+            kept.append(event)
+    made.history = kept
+    return made
+
+
+def change(what: Any, by: Any, at_ns: int) -> Event:
+    """As the load pod writes it."""
+    value = LoadChange(what, by, at_ns, "2026-01-31T12:00:14Z", f"the load was {what} by {by}")
+    return Event("nemesis", "info", "load", None, msgspec.to_builtins(value), at_ns)
+
+
+@pytest.mark.parametrize(
+    ("from_ns", "until_ns", "members", "reason"),
+    [
+        (
+            CUT_AT + 4 * S,
+            LOAD_ENDS,
+            None,
+            "no client was active for 6.0 of the 10.0 s of raft-fault-1, from 14.",
+        ),
+        (CUT_AT + 4 * S, HEALED_AT, CUT_OFF, "on the side of demo-0, demo-1 for "),
+        (HEALED_AT + 2 * S, LOAD_ENDS, None, "no client was active for 4.0 of the 5.9 s of the settling"),
+    ],
+)
+def test_a_load_that_falls_silent_makes_a_run_inconclusive_with_the_moment(
+    tmp_path: Path, from_ns: int, until_ns: int, members: tuple[str, ...] | None, reason: str
+) -> None:
+    made = without(
+        sample(),
+        lambda event: from_ns <= event.time < until_ns and (members is None or event.member in members),
+    )
+    verdict = judged(made, tmp_path)
+    assert verdict.verdict == "Inconclusive"
+    assert any(reason in result for result in verdict.reasons), verdict.reasons
+
+
+def test_clients_that_wait_for_an_answer_are_not_silent(tmp_path: Path) -> None:
+    """A cut-off side whose members hang: each client asks once in four seconds, and waits."""
+    made = sample()
+    last: dict[int | str, int] = {}
+
+    def impatient(event: Event) -> bool:
+        if event.member not in CUT_OFF or not CUT_AT <= event.time < HEALED_AT:
+            return False
+        slot = int(event.time - CUT_AT) // (4 * S)
+        return last.setdefault(f"{event.member} {slot}", event.time) != event.time
+
+    made = without(made, impatient)
+    for event in made.history:
+        if event.member in CUT_OFF and event.type == "info":
+            event.time += 2900 * MS
+    assert judged(made, tmp_path).reasons == ()
+
+
+def test_a_short_pause_is_no_silence(tmp_path: Path) -> None:
+    made = without(sample(), lambda event: HEALED_AT <= event.time < HEALED_AT + 800 * MS)
+    assert not any("no client was active" in reason for reason in judged(made, tmp_path).reasons)
+
+
+@pytest.mark.parametrize("what", ["stopped", "users", "rate", "statistics"])
+def test_a_load_that_is_changed_from_outside_makes_a_run_inconclusive(tmp_path: Path, what: str) -> None:
+    made = sample()
+    made.history.append(change(what, "page", CUT_AT + 4 * S))
+    verdict = judged(made, tmp_path)
+    assert verdict.verdict == "Inconclusive"
+    assert verdict.reasons == (f"the load was {what} by page",)
+
+
+def test_a_load_that_follows_its_shape_and_ends_as_it_was_to_makes_no_run_inconclusive(
+    tmp_path: Path,
+) -> None:
+    ends_ns = CUT_AT + 6 * S
+    made = without(sample(), lambda event: ends_ns < event.time < LOAD_ENDS)
+    made.history += [change("rate", "plan", CUT_AT + 4 * S), change("ended", "plan", ends_ns)]
+    verdict = judged(made, tmp_path)
+    assert (verdict.verdict, verdict.reasons) == ("Pass", ())
+
+
+def test_a_load_that_ends_before_anything_was_broken_proves_nothing(tmp_path: Path) -> None:
+    made = sample()
+    made.change(faults=())
+    made.history.append(change("ended", "plan", CUT_AT))
+    assert "nothing was broken before the load was ended by plan" in judged(made, tmp_path).reasons
+
+
+def test_a_load_whose_process_was_held_up_was_silent_whatever_was_under_way(tmp_path: Path) -> None:
+    made = sample()
+    held = LoadChange("heldUp", "machine", CUT_AT + S, "", "the load was held up for 4.0 s", 4 * S)
+    made.history.append(Event("nemesis", "info", "load", None, msgspec.to_builtins(held), CUT_AT + S))
+    verdict = judged(made, tmp_path)
+    assert verdict.verdict == "Inconclusive"
+    assert verdict.reasons[0].startswith(
+        "no client was active for 4.0 of the 10.0 s of raft-fault-1, from 11.0 s"
+    )
+
+
+def constant(rate: float) -> dict[str, Any]:
+    load = {**SPEC["load"], "arrival": {"mode": "constantRate", "operationsPerSecond": rate}}
+    return {**SPEC, "load": load}
+
+
+def test_without_a_fault_the_load_is_inspected_up_to_its_last_write() -> None:
+    load = [Operation(at, 0, "write", "a", None, None, "ok", at * S, at * S + MS) for at in range(1, 21)]
+    final_read = [
+        Operation(at, 0, "read", "a", None, None, "ok", at * S, at * S + MS) for at in range(21, 41)
+    ]
+    assert steady_window([], load + final_read).end_ns == 20 * S
+
+
+def test_a_machine_that_managed_less_than_was_wanted_is_reported(tmp_path: Path) -> None:
+    made = sample(rate=400)
+    made.change(spec=constant(1000))
+    made.history.append(change("rate", "lab", 2 * S))
+    verdict = judged(made, tmp_path)
+    assert verdict.verdict == "Pass"
+    (note,) = verdict.notes
+    assert note.startswith("This machine managed 400 of the 1000 operations/s that were wanted (2")
+    assert verdict.story[0] == note
+
+
+@pytest.mark.parametrize(("late_ms", "verdict"), [(100, "Pass"), (300, "Pass"), (900, "Inconclusive")])
+def test_answers_that_are_always_late_do_not_pass_without_a_word(
+    tmp_path: Path, late_ms: int, verdict: str
+) -> None:
+    made = sample()
+    made.change(spec=constant(400))
+    for event in made.history:
+        if event.intended is not None:
+            event.intended -= late_ms * MS
+    result = judged(made, tmp_path)
+    assert result.verdict == verdict
+    assert bool(result.notes) == (late_ms > LATE_MS)
+    assert any("too slow to prove anything" in reason for reason in result.reasons) == (late_ms == 900)
+
+
+def test_a_closed_loop_with_long_queues_is_reported_and_counts(tmp_path: Path) -> None:
+    made = sample()
+    for event in made.history:
+        if event.intended is not None:
+            event.intended -= 900 * MS
+    verdict = judged(made, tmp_path)
+    assert verdict.verdict == "Pass"
+    assert "users are too many" in verdict.notes[0]
+
+
+def machine_that_does(capacity: float, offered: float) -> LoadStatus:
+    """What a load pod says on a machine that finishes so many operations a second: where more are offered,
+    answers take until the queue is given up."""
+    done, p50_ms = min(capacity, offered), 1000.0 if offered > capacity else 3.0
+    window = LoadWindow(done, done / 2, int(done), 0, 0, p50_ms, p50_ms)
+    return LoadStatus(
+        "demo", "running", 0, 0, 0, 0, 20, window, 0, "", 0,
+        offered_per_second=offered, pace=LoadPace(3.0, done, p50_ms),
+    )  # fmt: skip
+
+
+def scenario(minimum: float = 0, mix: dict[str, int] | None = None) -> ScenarioSpec:
+    load = {**SPEC["load"], "mix": mix or {"read": 40, "write": 60}}
+    return ScenarioSpec.model_validate(
+        {**SPEC, "load": load, "warmUp": {"minimumOperationsPerSecond": minimum}}
+    )
+
+
+@pytest.mark.parametrize(
+    ("capacity", "wanted", "rates"),
+    [
+        (5000, 600, [600]),
+        (450, 600, [600, 367]),
+        (380, 600, [600, 367]),
+        (355, 600, [600, 367, 284]),
+        (165, 600, [600, 367, 184, 132]),
+        (20, 600, [600, 367, 184, 92, 46, 23, 16]),
+    ],
+)
+def test_a_warm_up_goes_down_to_what_the_machine_manages(
+    capacity: float, wanted: float, rates: list[float]
+) -> None:
+    offered = [wanted]
+    while (lower := reduced_rate(scenario(), machine_that_does(capacity, offered[-1]))) is not None:
+        offered.append(lower)
+    assert offered == rates
+
+
+def test_a_rate_that_a_scenario_asks_for_is_tried_and_held_as_long_as_it_is_reached() -> None:
+    assert reduced_rate(scenario(minimum=280), machine_that_does(300, 350)) == 294
+    assert reduced_rate(scenario(minimum=340), machine_that_does(300, 360)) == 357
+    assert reduced_rate(scenario(minimum=340), machine_that_does(300, 340)) == 240
+    assert reduced_rate(scenario(minimum=340), machine_that_does(330, 340)) is None
+
+
+def test_a_machine_that_works_off_a_queue_of_its_start_is_let_finish() -> None:
+    status = machine_that_does(450, 600)
+    catching_up = msgspec.structs.replace(status, offered_per_second=400)
+    caught_up = msgspec.structs.replace(status, window=machine_that_does(5000, 600).window)
+    assert reduced_rate(scenario(), status) is not None
+    assert reduced_rate(scenario(), catching_up) is None
+    assert reduced_rate(scenario(), caught_up) is None
+
+
+def test_a_system_at_its_own_capacity_is_no_slow_machine() -> None:
+    """It answers all: late, or that it has no capacity."""
+    status = msgspec.structs.replace(
+        machine_that_does(330, 330),
+        pace=LoadPace(3.0, 330, 260.0),
+        window=LoadWindow(330, 165, 200, 130, 0, 260.0, 300.0),
+    )
+    assert reduced_rate(scenario(), status) is not None
+    assert reduced_rate(scenario(), msgspec.structs.replace(status, busy=130)) is None
+    late = [Operation(at, 0, "write", "a", None, None, "ok", at * S, at * S + 300 * MS) for at in range(9)]
+    busy = Operation(9, 0, "write", "a", None, None, "fail", 8 * S, 8 * S, error="BUSY demo-1 serves 100")
+    assert len(calibration_notes(Arrival(), late, Window(0, 9 * S), [])) == 1
+    assert calibration_notes(Arrival(), [*late, busy], Window(0, 9 * S), []) == ()
+
+
+def test_nothing_is_reported_of_a_machine_before_it_was_measured_or_of_a_closed_loop() -> None:
+    status = machine_that_does(100, 600)
+    for changes in ({"pace": LoadPace(1.0, 100, 1000.0)}, {"pace": None}, {"offered_per_second": None}):
+        assert reduced_rate(scenario(), msgspec.structs.replace(status, **changes)) is None
+    assert Arrival("closedLoop").rate is None

@@ -1,0 +1,153 @@
+"""A LoadTest with a locustfile: what its pod gets, and what keeps it from starting."""
+
+import base64
+from collections.abc import AsyncIterator
+from typing import Any
+
+import msgspec
+import pytest
+from aiohttp import ClientSession, web
+from aiohttp.test_utils import TestServer
+
+from faultlab.contract.load import LoadConfig
+from faultlab_operator.api import LoadTest
+from faultlab_operator.loads.own_code import CannotStart, certificates
+from faultlab_operator.loads.pod import load_children
+from faultlab_operator.members.loads import LoadsHub
+from faultlab_operator.systems.contract import Tls
+
+from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
+from tests.unit.operator.systems.existing import test_service as shop
+
+SYSTEM = {"kind": "ExistingSystem", "name": "shop"}
+CERTIFICATE = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+
+
+@pytest.fixture
+async def lab(members: list[Any]) -> AsyncIterator[Lab]:
+    async with running_lab(members) as made:
+        shop.make_service(made)
+        shop.make_pod(made, "web", "aaaaa")
+        shop.apply(made)
+        yield made
+
+
+def ready(lab: Lab) -> dict[str, Any]:
+    return lab.condition("LoadTest", "mine", "Ready")
+
+
+def create(lab: Lab, resource: str, name: str, data: dict[str, str]) -> None:
+    lab.registry.create(resource, {"metadata": {"name": name, "namespace": NAMESPACE}, "data": data})
+
+
+def test_the_pod_of_a_locustfile_gets_no_secret_and_no_token() -> None:
+    spec = {"system": SYSTEM, "locustfile": {"inline": "code"}, "clientAuth": {"secretName": "other"}}
+    load = LoadTest.parse({"metadata": {"name": "mine", "uid": "1"}, "spec": spec})
+    config, pod = load_children(
+        load, (), 1, "lab", speaks="http", login="users", tls=Tls("shop-tls"), certificates=CERTIFICATE
+    )
+    assert b"secret" not in msgspec.json.encode(pod).lower()
+    assert pod["spec"]["automountServiceAccountToken"] is False
+    folders = {each["name"]: each["mountPath"] for each in pod["spec"]["containers"][0]["volumeMounts"]}
+    files = {
+        f"{folders[volume['name']]}/{item['path']}": config["data"][item["key"]]
+        for volume in pod["spec"]["volumes"]
+        for item in volume.get("configMap", {}).get("items", ())
+    }
+    settings = msgspec.json.decode(config["data"]["config.json"], type=LoadConfig)
+    assert settings.locustfile is not None
+    assert files == {settings.locustfile.path: "code", settings.ca_file: CERTIFICATE}
+
+
+def test_the_pod_finds_the_files_where_its_configuration_says() -> None:
+    own = {"files": {"load/shop.py": "code"}, "packedFiles": {"a.bin": "AAAA"}, "path": "load/shop.py"}
+    load = LoadTest.parse({"metadata": {"name": "mine"}, "spec": {"system": SYSTEM, "locustfile": own}})
+    config, pod = load_children(load, (), 1, "lab", speaks="http")
+    folders = {each["name"]: each["mountPath"] for each in pod["spec"]["containers"][0]["volumeMounts"]}
+    files = {
+        f"{folders[volume['name']]}/{item['path']}": msgspec.json.decode(config["data"][item["key"]])
+        for volume in pod["spec"]["volumes"]
+        for item in volume.get("configMap", {}).get("items", ())
+    }
+    settings = msgspec.json.decode(config["data"]["config.json"], type=LoadConfig).locustfile
+    assert settings is not None
+    assert settings.place == "load/shop.py"
+    assert files == {settings.files: {"text": own["files"], "packed": own["packedFiles"]}}
+
+
+@pytest.mark.parametrize(
+    ("own", "says"),
+    [
+        ({"inline": "code", "files": {"../x.py": ""}}, "not a path within the load's folder"),
+        ({"inline": "code", "workingDirectory": "a/../.."}, "not a path within the load's folder"),
+        ({"inline": "code", "files": {"locustfile.py": "other"}}, "leave one out"),
+        ({"files": {"shop.py": "code"}}, "name the Locust file in locustfile.path"),
+    ],
+)
+async def test_files_that_cannot_be_laid_out_keep_the_pod_from_being_made(
+    lab: Lab, until: Any, own: dict[str, Any], says: str
+) -> None:
+    lab.apply("LoadTest", "mine", {"system": SYSTEM, "locustfile": own})
+    await until(lambda: says in ready(lab).get("message", ""))
+    assert lab.get("Pod", "mine-load") is None
+
+
+async def test_only_certificates_are_taken_from_the_secret_of_the_ca(lab: Lab) -> None:
+    texts = {"both": f"a private key\n{CERTIFICATE}", "password": "a password"}
+    create(
+        lab, "secrets", "tls", {key: base64.b64encode(text.encode()).decode() for key, text in texts.items()}
+    )
+    assert await certificates(lab.services.kube, NAMESPACE, Tls("tls", "both")) == CERTIFICATE
+    for tls in (Tls("tls", "password"), Tls("tls"), Tls("none")):
+        with pytest.raises(CannotStart, match="there is no certificate"):
+            await certificates(lab.services.kube, NAMESPACE, tls)
+
+
+async def test_a_load_waits_for_its_config_map_and_fails_on_an_image_that_is_not_there(
+    lab: Lab, until: Any
+) -> None:
+    locustfile = {"configMap": {"name": "files", "key": "shop.py"}, "image": "example/load:1"}
+    lab.apply("LoadTest", "mine", {"system": SYSTEM, "locustfile": locustfile})
+    await until(lambda: "there is no ConfigMap files" in ready(lab).get("message", ""))
+    create(lab, "configmaps", "files", {"load.py": "code"})
+    await until(lambda: "has no key shop.py" in ready(lab)["message"])
+    lab.apply(
+        "LoadTest",
+        "mine",
+        {"system": SYSTEM, "locustfile": locustfile | {"configMap": {"name": "files", "key": "load.py"}}},
+    )
+    await until(lambda: lab.get("Pod", "mine-load"))
+    assert (lab.get("Pod", "mine-load") or {})["spec"]["containers"][0]["image"] == "example/load:1"
+    container = {"name": "load", "state": {"waiting": {"reason": "ErrImagePull", "message": "not found"}}}
+    lab.set_pod_status("mine-load", {"phase": "Pending", "containerStatuses": [container]})
+    await until(lambda: ready(lab)["reason"] == "BadImage")
+    assert ready(lab)["message"].startswith("the image example/load:1 cannot be pulled: not found")
+
+
+async def test_a_store_takes_no_locustfile(lab: Lab, members: list[Any], until: Any) -> None:
+    for member in members:
+        member.leader = "demo-0"
+    members[0].role = "leader"
+    lab.apply("RaftCluster", "demo", {})
+    system = {"kind": "RaftCluster", "name": "demo"}
+    lab.apply("LoadTest", "mine", {"system": system, "locustfile": {"inline": "code"}})
+    await until(lambda: ready(lab).get("reason") == "NotAService")
+    assert lab.get("Pod", "mine-load") is None
+
+
+async def test_the_operator_follows_no_redirect_of_a_load() -> None:
+    asked = []
+
+    async def answer(request: web.Request) -> web.Response:
+        asked.append(request.path)
+        return web.Response(status=302, headers={"Location": "/elsewhere"})
+
+    app = web.Application()
+    app.router.add_get("/{path:.*}", answer)
+    async with TestServer(app) as server, ClientSession() as http:
+        hub = LoadsHub(http, port=server.port or 0)
+        hub.follow(NAMESPACE, "mine", server.host)
+        await hub.fetch_page(NAMESPACE, "mine", "stats/report", longest=100)
+        await hub.close()
+    assert "/stats/report" in asked
+    assert "/elsewhere" not in asked

@@ -1,0 +1,243 @@
+"""A LoadTest from waiting for its system to its end."""
+
+from collections.abc import AsyncIterator
+from typing import Any
+
+import msgspec
+import pytest
+from aiohttp import web
+
+from faultlab.contract.labels import SCENARIO
+from faultlab.contract.load import Arrival, LoadChange, LoadConfig, LoadOffer, LoadStatus, LoadWindow
+
+from tests.support.free_ports import free_port
+from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
+
+LOAD_ADDRESS = "127.77.1.1"
+SPEC = {"system": {"kind": "RaftCluster", "name": "demo"}}
+
+
+class FakeLoad:
+    """The lab's routes of a load pod."""
+
+    def __init__(self) -> None:
+        self.phase = "running"
+        self.ok = 0
+        self.finished = 0
+        self.told = LoadOffer(20, Arrival())
+        self.changes: tuple[LoadChange, ...] = ()
+        self.due: float | None = None
+        self.users = 20
+        self.plan: dict[str, Any] = {}
+        self.port = free_port()
+        self._runner: web.AppRunner | None = None
+
+    async def start(self) -> None:
+        app = web.Application()
+        app.add_routes(
+            [
+                web.get("/faultlab/status", self._status),
+                web.post("/faultlab/finish", self._finish),
+                web.post("/faultlab/offer", self._offer),
+                web.get("/faultlab/history", self._history),
+            ]
+        )
+        self._runner = web.AppRunner(app, shutdown_timeout=0.1)
+        await self._runner.setup()
+        await web.TCPSite(self._runner, LOAD_ADDRESS, self.port).start()
+
+    async def stop(self) -> None:
+        if self._runner is not None:
+            await self._runner.cleanup()
+            self._runner = None
+
+    async def _status(self, _request: web.Request) -> web.Response:
+        window = LoadWindow(400.04, 200.0, 400, 0, 0, 1.234, 9.876)
+        status = LoadStatus(
+            "demo", self.phase, self.ok, 2, 3, 0, self.users, window, 0, "2026-01-01T00:00:00Z", 0,  # type: ignore[arg-type]
+            told=self.told, changes=self.changes, offered_per_second=self.due, **self.plan,
+        )  # fmt: skip
+        return web.Response(body=msgspec.json.encode(status))
+
+    async def _offer(self, request: web.Request) -> web.Response:
+        self.told = msgspec.json.decode(await request.read(), type=LoadOffer)
+        return web.Response(status=202)
+
+    async def _finish(self, _request: web.Request) -> web.Response:
+        self.finished += 1
+        self.phase = "finished"
+        return web.Response(status=202)
+
+    async def _history(self, _request: web.Request) -> web.Response:
+        return web.Response(body=b'{"a": 1}\n')
+
+
+@pytest.fixture
+async def load() -> AsyncIterator[FakeLoad]:
+    made = FakeLoad()
+    await made.start()
+    yield made
+    await made.stop()
+
+
+@pytest.fixture
+async def lab(members: list[Any], load: FakeLoad) -> AsyncIterator[Lab]:
+    for member in members:
+        member.leader = "demo-0"
+    members[0].role = "leader"
+    async with running_lab(members, load.port) as made:
+        yield made
+
+
+def phase(lab: Lab) -> str | None:
+    return ((lab.get("LoadTest", "demo") or {}).get("status") or {}).get("phase")
+
+
+async def started(lab: Lab, until: Any) -> None:
+    """A load whose pod runs, as far as objects can."""
+    lab.apply("RaftCluster", "demo", {})
+    lab.apply("LoadTest", "demo", SPEC)
+    await until(lambda: lab.get("Pod", "demo-load"))
+    lab.set_pod_status("demo-load", {"phase": "Running", "podIP": LOAD_ADDRESS})
+    await until(lambda: phase(lab) == "Running")
+
+
+async def test_a_load_waits_for_its_system_and_says_which(lab: Lab, until: Any) -> None:
+    lab.apply("LoadTest", "demo", SPEC)
+    await until(lambda: phase(lab) == "Waiting")
+    condition = lab.condition("LoadTest", "demo", "Ready")
+    assert condition["reason"] == "SystemNotFound"
+    assert "there is no RaftCluster demo" in condition["message"]
+    assert lab.get("Pod", "demo-load") is None
+    lab.apply("RaftCluster", "demo", {})
+    await until(lambda: lab.get("Pod", "demo-load"))
+
+
+async def test_a_load_offers_its_operations_to_all_members(lab: Lab, until: Any) -> None:
+    await started(lab, until)
+    found = lab.get("ConfigMap", "demo-load-config")
+    assert found is not None
+    config = msgspec.json.decode(found["data"]["config.json"], type=LoadConfig)
+    assert [member.host for member in config.members] == [f"demo-{i}.demo.{NAMESPACE}.svc" for i in range(3)]
+    assert config.key_prefix
+
+
+async def test_numbers_and_page_are_in_the_status(lab: Lab, load: FakeLoad, until: Any) -> None:
+    load.ok = 100
+    await started(lab, until)
+    status = lab.get("LoadTest", "demo")["status"]  # type: ignore[index]
+    assert (status["operations"], status["ok"], status["fail"], status["info"]) == (105, 100, 2, 3)
+    assert (status["operationsPerSecond"], status["p50Ms"], status["p99Ms"]) == (400.0, 1.23, 9.88)
+    assert status["url"] == f"http://loads.invalid/{NAMESPACE}/demo-load/"
+    load.ok = 5000
+    await until(lambda: lab.get("LoadTest", "demo")["status"]["ok"] == 5000)  # type: ignore[index]
+
+
+async def test_a_load_follows_the_users_and_the_rate_of_its_spec(
+    lab: Lab, load: FakeLoad, until: Any
+) -> None:
+    await started(lab, until)
+    arrival = {"mode": "constantRate", "operationsPerSecond": 50}
+    lab.apply("LoadTest", "demo", {**SPEC, "users": 4, "arrival": arrival})
+    await until(lambda: load.told == LoadOffer(4, Arrival("constantRate", 50)))
+
+
+async def test_a_load_that_does_not_keep_up_says_so(lab: Lab, load: FakeLoad, until: Any) -> None:
+    load.due = 600
+    await started(lab, until)
+    message = lab.condition("LoadTest", "demo", "Ready")["message"]
+    assert message == "20 users; running, with 400 of the 600 operations/s that are due"
+
+
+async def test_settings_that_were_set_aside_are_named(lab: Lab, load: FakeLoad, until: Any) -> None:
+    load.plan = {"set_aside": ("master", "run-time")}
+    await started(lab, until)
+    assert lab.condition("LoadTest", "demo", "Ready")["message"].endswith("aside: master, run-time")
+
+
+async def test_a_load_that_was_stopped_on_its_page_says_so_and_is_left_alone(
+    lab: Lab, load: FakeLoad, until: Any
+) -> None:
+    await started(lab, until)
+    told, expected = load.told, "the load was stopped on Locust's page, 3.0 s after its start"
+    load.changes = (LoadChange("stopped", "page", 3, "2026-01-01T00:00:03Z", expected),)
+    load.phase = "stopped"
+    await until(lambda: phase(lab) == "Stopped")
+    condition = lab.condition("LoadTest", "demo", "Ready")
+    assert (condition["status"], condition["reason"]) == ("False", "Stopped")
+    assert expected in condition["message"]
+    assert load.told is told
+    again = "the load was started again with 7 users on Locust's page, 5.0 s after its start"
+    load.changes = (*load.changes, LoadChange("started", "page", 5, "2026-01-01T00:00:05Z", again))
+    load.phase, load.users = "running", 7
+    await until(lambda: phase(lab) == "Running")
+    assert lab.get("LoadTest", "demo")["status"]["users"] == 7  # type: ignore[index]
+    assert lab.condition("LoadTest", "demo", "Ready")["message"] == f"7 of 20 users; running; {again}"
+    assert load.told is told
+
+
+async def test_a_loads_shape_and_its_end_are_in_the_status(lab: Lab, load: FakeLoad, until: Any) -> None:
+    load.users, load.plan = 60, {"times": 3.0, "users_wanted": 60}
+    await started(lab, until)
+    assert lab.get("LoadTest", "demo")["status"]["times"] == 3  # type: ignore[index]
+    assert lab.condition("LoadTest", "demo", "Ready")["message"] == "60 users; running"
+    load.phase, load.plan = "finished", {"times": 3.0, "ended": "after 60 s"}
+    await until(lambda: phase(lab) == "Finished")
+    assert lab.get("LoadTest", "demo")["status"]["ended"] == "after 60 s"  # type: ignore[index]
+
+
+async def test_a_load_that_is_asked_to_finish_says_so(
+    lab: Lab, load: FakeLoad, until: Any, tmp_path: Any
+) -> None:
+    await started(lab, until)
+    await lab.services.loads.finish(NAMESPACE, "demo")
+    await until(lambda: phase(lab) == "Finished")
+    size = await lab.services.loads.fetch_history(
+        NAMESPACE, "demo", tmp_path / "history.ndjson", longest=10**6
+    )
+    assert (tmp_path / "history.ndjson").read_bytes() == b'{"a": 1}\n'
+    assert size == 9
+    assert load.finished == 1
+
+
+async def test_a_load_pod_that_was_deleted_is_not_started_again(lab: Lab, until: Any) -> None:
+    await started(lab, until)
+    lab.registry.delete("pods", NAMESPACE, "demo-load", grace_seconds=0)
+    await until(lambda: phase(lab) == "Failed")
+    condition = lab.condition("LoadTest", "demo", "Ready")
+    assert condition["reason"] == "PodGone"
+    assert "delete this LoadTest and apply it again" in condition["message"]
+    assert lab.get("Pod", "demo-load") is None
+
+
+async def test_a_load_process_that_ended_fails_with_its_exit_code(lab: Lab, until: Any) -> None:
+    await started(lab, until)
+    ended = {"terminated": {"exitCode": 3, "reason": "Error", "message": "no such member"}}
+    container = {
+        "name": "load",
+        "image": "i",
+        "imageID": "",
+        "ready": False,
+        "restartCount": 0,
+        "state": ended,
+    }
+    lab.set_pod_status("demo-load", {"phase": "Failed", "containerStatuses": [container]})
+    await until(lambda: phase(lab) == "Failed")
+    message = lab.condition("LoadTest", "demo", "Ready")["message"]
+    assert "exit code 3" in message
+    assert "no such member" in message
+
+
+@pytest.mark.parametrize(("labels", "expected"), [({}, "Starting"), ({SCENARIO: "run"}, "Failed")])
+async def test_a_pod_that_cannot_start_says_why_and_only_a_run_gives_it_up(
+    lab: Lab, until: Any, labels: dict[str, str], expected: str
+) -> None:
+    lab.apply("RaftCluster", "demo", {})
+    lab.apply("LoadTest", "demo", SPEC)
+    lab.registry.patch("loadtests.faultlab.dev", NAMESPACE, "demo", {"metadata": {"labels": labels}})
+    await until(lambda: lab.get("Pod", "demo-load"))
+    container = {"name": "load", "state": {"waiting": {"reason": "ErrImageNeverPull"}}}
+    lab.set_pod_status("demo-load", {"phase": "Pending", "containerStatuses": [container]})
+    message = "the load's pod cannot start: demo-load: ErrImageNeverPull"
+    await until(lambda: lab.condition("LoadTest", "demo", "Ready").get("message") == message)
+    assert phase(lab) == expected

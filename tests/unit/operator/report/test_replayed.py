@@ -1,0 +1,119 @@
+"""The run within its report: whole where it fits, and never more than a report may have."""
+
+import base64
+import gzip
+import random
+import re
+import time
+from pathlib import Path
+
+import msgspec
+import yaml
+
+from faultlab.contract.observatory import Change, Mark, Slice, Tick
+from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab.history.events import Event
+from faultlab_operator.api import Scenario
+from faultlab_operator.judge.lesson.stored import lesson_of
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.loaded_run import RecordedRun, load_run
+from faultlab_operator.judge.verdict import judge
+from faultlab_operator.replay.playback import replay
+from faultlab_operator.report.embedded_replay import EmbeddedReplay, Recording, embed_replay
+from faultlab_operator.report.page import render_report
+
+from tests.unit.operator.judge.sample import MEMBERS, MS, S, sample
+
+MOST_BYTES = 2_000_000
+HOUR_S = 3600
+
+
+def unpacked(found: EmbeddedReplay | None) -> tuple[Change, ...]:
+    assert found is not None
+    return msgspec.json.decode(gzip.decompress(base64.b64decode(found.text)), type=Recording).changes
+
+
+def judged(directory: Path) -> tuple[RecordedRun, VerdictDocument]:
+    run = load_run(sample().write(directory))
+    return run, judge(run, faultlab_checker, time.monotonic() + 20)
+
+
+def many(count: int) -> list[Change]:
+    """Ticks that cannot be packed well, and a detail for each."""
+    chance = random.Random(7)
+    made: list[Change] = []
+    for at_ms in range(0, count * 250, 250):
+        numbers = Slice(ok=chance.randrange(10_000), p50_ms=chance.random(), p99_ms=chance.random())
+        made += [Tick(at_ms, {"load": numbers}), Mark(at_ms, "Said", str(chance.random()), "detail")]
+    return made
+
+
+def test_the_report_plays_what_the_page_plays(tmp_path: Path) -> None:
+    run, verdict = judged(tmp_path)
+    changes = replay(tmp_path, verdict).changes
+    page = render_report(run, verdict, changes)
+    (text,) = re.findall(r'<script type="text/plain">([^<]+)</script>', page)
+    assert unpacked(EmbeddedReplay(text)) == changes
+    assert "<div data-replay>" not in render_report(run, verdict)
+
+
+def test_a_verdict_that_is_given_again_does_not_lengthen_the_run(tmp_path: Path) -> None:
+    run, verdict = judged(tmp_path)
+    assert verdict.ended_at[:10] > run.record.started_at[:10]
+    moments = [change.at_ms for change in replay(tmp_path, verdict).changes]
+    assert max(moments) - min(moments) < 40_000
+
+
+def test_a_long_replay_loses_details_first_and_then_its_end() -> None:
+    changes = many(2000)
+    whole = embed_replay(changes, (), MOST_BYTES)
+    assert whole is not None
+    assert whole.until_ms is None
+    assert unpacked(whole) == tuple(changes)
+    short = embed_replay(changes, (), len(whole.text) * 3 // 4)
+    assert short is not None
+    assert short.until_ms is None
+    assert unpacked(short) == tuple(each for each in changes if isinstance(each, Tick))
+    cut = embed_replay(changes, (), len(whole.text) // 4)
+    assert cut is not None
+    assert len(cut.text) <= len(whole.text) // 4
+    assert cut.until_ms == unpacked(cut)[-1].at_ms
+    assert embed_replay(changes, (), 100) is None
+    assert embed_replay(changes, (), -5) is None
+
+
+def test_an_hour_of_trouble_stays_within_two_megabytes(tmp_path: Path) -> None:
+    _, verdict = judged(tmp_path)
+    made = sample()
+    for second in range(30, HOUR_S):
+        leader, message = MEMBERS[second % len(MEMBERS)], "somebody leads again " * 20
+        made.say("LeaderElected", second * S, subject=leader, term=second, message=message)
+        asked = Event(10_000 + second, "invoke", "append", "long", [second], second * S)
+        made.history += [asked, msgspec.structs.replace(asked, type="ok", time=asked.time + MS)]
+    long = load_run(made.write(tmp_path))
+    settings = {"systems": [{"kind": "ConfigMap", "spec": {"text": "x <&> " * 200_000}}]}
+    page = render_report(long, msgspec.structs.replace(verdict, settings=settings), many(HOUR_S * 8))
+    assert "too long for this file" in page
+    assert MOST_BYTES // 2 < len(page.encode()) < MOST_BYTES
+
+
+def test_the_manifest_and_the_command_repeat_the_run(tmp_path: Path) -> None:
+    run, verdict = judged(tmp_path)
+    page = render_report(run, verdict)
+    assert "<pre>faultlab run raft-leader-partition.yaml -n faultlab</pre>" in page
+    (text,) = re.findall(r"<pre>(apiVersion.*?)</pre>", page, re.DOTALL)
+    manifest = yaml.safe_load(text)
+    assert {key: value for key, value in manifest["spec"].items() if key != "seed"} == run.record.spec
+    assert Scenario.parse(manifest).spec.seed == run.record.seed
+
+
+def test_every_check_that_scenarios_may_expect_is_reported_plainly(tmp_path: Path) -> None:
+    _, verdict = judged(tmp_path)
+    assert verdict.lesson.happened == (
+        "As expected: every answer was correct, another member took over and the takeover took 704 ms."
+    )
+    released = msgspec.structs.replace(verdict, verdict="Fail", lesson=None)
+    assert lesson_of(released).happened == "An expectation was not met."
+    broken = CheckRecord("mutualExclusion of etcd", "fail", 1, 0.0)
+    failed = msgspec.structs.replace(released, checks=(broken, broken, *verdict.checks))
+    assert lesson_of(failed).happened == "Not as expected: a lock had two holders at once."

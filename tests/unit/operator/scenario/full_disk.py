@@ -1,0 +1,55 @@
+"""Runs whose disk fills up under them, in a mount namespace of its own: `full_disk.py DIR MOMENT...`.
+
+DIR is a small tmpfs. Prints as JSON, by moment, what each run was when its disk was full and how it ended.
+"""
+
+import asyncio
+import contextlib
+import json
+import shutil
+import sys
+from pathlib import Path
+from typing import Any
+
+
+def fill(directory: Path) -> None:
+    """Takes all of the disk."""
+    with (directory / "ballast").open("wb", buffering=0) as ballast, contextlib.suppress(OSError):
+        while True:
+            ballast.write(b"x" * 4096)
+
+
+async def run_out_of_room(directory: Path, moment: str) -> dict[str, Any]:
+    from tests.unit.operator.scenario import surroundings as trial
+
+    lab = trial.Lab(directory)
+    if moment == "start":
+        fill(directory)
+    key = await lab.scenario()
+    reconciler = trial.ScenarioReconciler(lab.services, lab.store)
+    if moment == "start":
+        for _ in range(3):
+            assert await reconciler.reconcile(key) is not None
+        (directory / "ballast").unlink()  # somebody made room
+    else:
+        await trial.run(lab, key, reconciler, until=moment)
+        fill(directory)
+    before = lab.status(key)
+    status = await trial.run(lab, key, reconciler)
+    await reconciler.close()
+    return {"before": before, "after": status}
+
+
+async def main(disk: Path, moments: list[str]) -> None:
+    """One after the other, each on an empty disk."""
+    outcomes = {}
+    for moment in moments:
+        directory = disk / moment
+        directory.mkdir()
+        outcomes[moment] = await run_out_of_room(directory, moment)
+        shutil.rmtree(directory)
+    print(json.dumps(outcomes))
+
+
+if __name__ == "__main__":
+    asyncio.run(main(Path(sys.argv[1]), sys.argv[2:]))

@@ -1,0 +1,165 @@
+"""Latency and throughput that other processes have spoilt fail no service, and pass none."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from faultlab.contract.run import VerdictDocument
+from faultlab_chaos.contract.cpu import CpuCounters
+from faultlab_operator.common.times import wall_ns
+from faultlab_operator.scenario.collection import cpu_sampler
+from faultlab_operator.scenario.collection.cpu_sampler import MachineMeter
+
+from tests.unit.operator.judge.sample import MS, S, Sample, at
+from tests.unit.operator.judge.service_run import (
+    BEGINS,
+    ENDS,
+    HEALED,
+    OK,
+    UNAVAILABLE,
+    Answer,
+    Service,
+    between,
+    service_run,
+)
+from tests.unit.operator.judge.short_run import judged, recounted
+from tests.unit.operator.judge.test_steady_state import ERRORS, FOREVER, P99, RECOVERED, results
+
+SLOW = Answer(300 * MS)
+IDLE = CpuCounters("boot", 2, 0.0, 0.0, 0.0, 0, 0.0, {"web-0": 0.0})
+QUIET = (0.03, 0.3, 0.1)
+"""Pressure, the run's cores, and those of others."""
+NEIGHBOUR = (0.7, 0.3, 1.6)
+SPINNING = (0.7, 1.7, 0.25)
+THROUGHPUT = '{check: throughput, during: after, atLeast: "20"}'
+
+
+def measured(made: Sample, load: tuple[float, ...], start_ns: int, end_ns: int) -> Sample:
+    """With a machine that has this load for some time, and is quiet otherwise."""
+    meter, now = MachineMeter(), IDLE
+    for time_ns in range(0, ENDS + S, S):
+        meter.add(wall_ns(at(time_ns)), {"node": now})
+        pressure, own, outside = load if start_ns <= time_ns < end_ns else QUIET
+        now = replace(
+            now,
+            waiting_s=now.waiting_s + pressure,
+            busy_s=now.busy_s + own + outside,
+            pods_s={"web-0": now.pods_s["web-0"] + own},
+        )
+    made.change(cpu=(meter.record(),))
+    return made
+
+
+def verdict_of(path: Path, service: Service, expect: str, *machine: Any) -> VerdictDocument:
+    return recounted(measured(service_run(service, expect), *machine), path)
+
+
+@pytest.mark.parametrize("expect", [RECOVERED, P99.replace("fault", "after"), THROUGHPUT])
+@pytest.mark.parametrize(
+    ("machine", "expected"),
+    [
+        ((NEIGHBOUR, HEALED, ENDS), "Inconclusive"),
+        ((NEIGHBOUR, 0, ENDS), "Inconclusive"),
+        ((QUIET, 0, ENDS), "Fail"),
+        ((SPINNING, HEALED, ENDS), "Fail"),
+        ((NEIGHBOUR, HEALED + 2 * S, HEALED + 3 * S), "Fail"),
+    ],
+    ids=["a neighbour comes", "busy all the time", "quiet", "the service spins", "a neighbour for a moment"],
+)
+def test_slowness_is_excused_only_while_others_kept_the_machine_busy(
+    tmp_path: Path, expect: str, machine: Any, expected: str
+) -> None:
+    verdict = verdict_of(tmp_path, between(HEALED, FOREVER, SLOW), expect, *machine)
+    assert verdict.verdict == expected
+    assert ("outside the run kept the machine busy" in verdict.reasons[0]) == (expected == "Inconclusive")
+
+
+def test_a_busy_machine_excuses_no_errors(tmp_path: Path) -> None:
+    service = between(BEGINS, FOREVER, UNAVAILABLE, "GET /cart")
+    assert results(verdict_of(tmp_path, service, f"{ERRORS}, {RECOVERED}", NEIGHBOUR, 0, ENDS)) == "fail fail"
+
+
+@pytest.mark.parametrize(
+    ("late", "machine", "expected"),
+    [
+        (Answer(2400 * MS), NEIGHBOUR, "unknown"),
+        (Answer(2400 * MS), QUIET, "fail"),
+        (Answer(5 * S), NEIGHBOUR, "fail"),
+    ],
+    ids=["busy", "quiet", "far too late"],
+)
+def test_a_busy_machine_excuses_good_answers_that_are_a_little_late(
+    tmp_path: Path, late: Answer, machine: tuple[float, ...], expected: str
+) -> None:
+    service = between(BEGINS + S, BEGINS + S + 200 * MS, late)
+    expect = "{check: errorRate, during: fault, atMost: '0'}"
+    assert results(verdict_of(tmp_path, service, expect, machine, 0, ENDS)) == expected
+
+
+def test_a_sound_service_passes_on_a_busy_machine_and_the_verdict_has_the_pressure(tmp_path: Path) -> None:
+    verdict = verdict_of(tmp_path, lambda *_: OK, f"{P99}, {RECOVERED}", NEIGHBOUR, 0, BEGINS)
+    assert verdict.verdict == "Pass"
+    figures = {each.name: (each.pressure, each.own_cores, each.outside_cores) for each in verdict.cpu}
+    assert figures == {"before": NEIGHBOUR, "fault": QUIET, "after": QUIET}
+    assert not verdict.tables[-1].folded
+
+
+@pytest.mark.parametrize(
+    "expect", [RECOVERED, '{check: p99, during: after, relativeTo: before, atMost: "2"}']
+)
+def test_a_busy_baseline_does_not_make_a_slow_service_look_normal(tmp_path: Path, expect: str) -> None:
+    def service(time: int, _: str) -> Answer:
+        return SLOW if time > HEALED or (time < BEGINS and time % 3 == 0) else OK
+
+    assert verdict_of(tmp_path, service, expect, QUIET, 0, ENDS).verdict == "Pass"
+    assert verdict_of(tmp_path, service, expect, NEIGHBOUR, 0, BEGINS).verdict == "Inconclusive"
+
+
+def test_a_busy_machine_excuses_a_stores_throughput_too(tmp_path: Path) -> None:
+    made = service_run(lambda *_: OK, '{check: throughput, during: settle, atLeast: "1000"}')
+    made.record.spec["systems"][0]["spec"]["speaks"] = "redis"
+    assert judged(measured(made, QUIET, 0, ENDS), tmp_path).checks[0].result == "fail"
+    assert judged(measured(made, NEIGHBOUR, HEALED, ENDS), tmp_path).checks[0].result == "unknown"
+
+
+def totals(before: dict[str, CpuCounters], after: dict[str, CpuCounters]) -> tuple[float, ...]:
+    meter = MachineMeter()
+    meter.add(0, before)
+    meter.add(S, after)
+    last = meter.record().readings[-1]
+    return last.waiting_s, last.own_s, last.outside_s
+
+
+def test_the_nodes_of_one_machine_add_their_own_use_and_share_its_counters() -> None:
+    later = replace(IDLE, busy_s=1.5, waiting_s=0.4, agent_s=0.1, pods_s={"web-0": 0.4})
+    assert totals({"a": IDLE, "b": IDLE}, {"a": later, "b": later}) == (0.4, 1.0, 0.5)
+
+
+def test_stolen_time_is_pressure_through_others() -> None:
+    assert totals({"a": IDLE}, {"a": replace(IDLE, stolen_s=1.0)}) == (0.5, 0.0, 1.0)
+
+
+def test_a_restart_takes_no_cpu_time_back() -> None:
+    assert totals({"a": replace(IDLE, pods_s={"web-0": 90.0})}, {"a": IDLE}) == (0.0, 0.0, 0.0)
+
+
+def test_a_successors_start_up_is_the_runs_own_but_not_an_old_pods_past() -> None:
+    later = replace(IDLE, busy_s=1.5, pods_s={"web-new": 1.0, "db-0": 90.0})
+    assert totals({"a": IDLE}, {"a": later}) == (0.0, 1.0, 0.5)
+
+
+def test_the_run_queue_stands_in_where_the_kernel_reports_no_pressure() -> None:
+    old = replace(IDLE, waiting_s=None)
+    assert totals({"a": old}, {"a": replace(old, runnable=3)})[0] == 0.5
+
+
+def test_a_long_run_keeps_fewer_readings_over_its_whole_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(cpu_sampler, "MOST_READINGS", 20)
+    meter = MachineMeter()
+    for second in range(500):
+        meter.add(second * S, {"a": replace(IDLE, busy_s=float(second))})
+    readings = meter.record().readings
+    assert 10 <= len(readings) <= 20
+    assert readings[-1].outside_s == readings[-1].time_ns / S > 450

@@ -1,0 +1,181 @@
+"""A manifest loses its secrets and nothing else, and runs again only once they are supplied."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+from rich.console import Console
+
+from faultlab.contract.locustfile.files import pack
+from faultlab.masking import PLACEHOLDER
+from faultlab_cli.errors import CliError
+from faultlab_cli.runs.locustfile import with_locustfile
+from faultlab_cli.runs.overrides import vary
+from faultlab_cli.runs.runner import Place, world_for
+from faultlab_operator.common.masking import masked, placeholder_problem
+from faultlab_operator.common.pod_problems import problem_of
+from faultlab_operator.report.side_by_side import setting_rows
+
+from tests.support import ROOT
+from tests.support.markers import markers_in
+from tests.unit.operator.judge.service_run import OK, service_run
+from tests.unit.operator.judge.short_run import judged
+
+DECLARES = 'parser.add_argument("--pin", is_secret=True)'
+
+
+def of_load(**locustfile: Any) -> dict[str, Any]:
+    return {"load": {"locustfile": locustfile}}
+
+
+def of_container(**container: Any) -> dict[str, Any]:
+    pod = {"containers": [{"name": "web", **container}]}
+    return {"systems": [{"kind": "Deployment", "spec": {"template": {"spec": pod}}}]}
+
+
+PLACES = {
+    "load.locustfile.indexUrl": of_load(indexUrl="https://ci:Mk7Here@index.invalid/simple"),
+    "load.locustfile.env.API_TOKEN": of_load(env={"API_TOKEN": "Mk7Here"}),
+    "load.locustfile.env.DSN": of_load(env={"DSN": "host=db password=Mk7Here"}),
+    "load.locustfile.env.LOCUST_PIN": of_load(inline=DECLARES, env={"LOCUST_PIN": "Mk7Here"}),
+    "load.locustfile.settings.pin": of_load(
+        packedFiles={"options.py": pack(DECLARES.encode())}, settings={"pin": "Mk7Here"}
+    ),
+    "load.locustfile.settings.code": of_load(configMap={"name": "unseen"}, settings={"code": "Mk7Here"}),
+    "load.locustfile.inline": of_load(inline='DB = "postgres://app:Mk7Here@db"'),
+    "load.locustfile.files.locust.conf": of_load(inline=DECLARES, files={"locust.conf": "pin: Mk7Here"}),
+    "load.locustfile.packedFiles.a.json": of_load(packedFiles={"a.json": pack(b'{"password": "Mk7Here"}')}),
+    "env.DB_PASSWORD": of_container(env=[{"name": "DB_PASSWORD", "value": "Mk7Here"}]),
+    "systems.0.spec.template.spec.containers.0.args.1": of_container(args=["--password", "a Mk7Here"]),
+    "systems.0.spec.template.spec.containers.0.args.0": of_container(args=["--password=a Mk7Here"]),
+    "systems.0.spec.template.spec.containers.0.command.2": of_container(
+        command=["sh", "-c", "TOKEN=Mk7Here serve"]
+    ),
+    "systems.0.data.api-key": {"systems": [{"kind": "ConfigMap", "data": {"api-key": "Mk7Here"}}]},
+}
+
+
+@pytest.mark.parametrize("field", PLACES)
+def test_a_secret_becomes_a_placeholder_that_is_refused_by_name(field: str) -> None:
+    spec = PLACES[field]
+    assert markers_in(json.dumps(spec)) == {"Mk7Here"}
+    assert placeholder_problem(spec) == ""
+    stored = masked(spec)
+    assert markers_in(json.dumps(stored)) == set()
+    assert masked(stored) == stored
+    scenario = {"metadata": {"name": "again"}, "spec": stored}
+    with pytest.raises(CliError) as refused, world_for([scenario], Place(), Console()):
+        pass
+    assert f"in {field}. Give a value with --set FIELD=VALUE" in str(refused.value)
+    assert "--secret NAME" in str(refused.value)
+
+
+def test_the_load_says_which_of_its_settings_are_secret() -> None:
+    spec = of_load(configMap={"name": "unseen"}, settings={"pin": "1234", "shop": "lamps", "tags": "buy"})
+    before, after = (masked(spec, each)["load"]["locustfile"]["settings"] for each in (None, ["--pin"]))
+    assert before == {"pin": PLACEHOLDER, "shop": PLACEHOLDER, "tags": "buy"}
+    assert after == {"pin": PLACEHOLDER, "shop": "lamps", "tags": "buy"}
+
+
+def test_repetitions_are_masked_and_need_no_value() -> None:
+    spec = of_load(env={"API_TOKEN": "Mk7Here"}) | {
+        "title": "With Mk7Here",
+        "invocation": {"set": ["load.locustfile.env.API_TOKEN=Mk7Here"], "source": ["--secret=login"]},
+        "expect": [{"endpoint": "GET /Mk7Here", "preventedBy": "env.PASSWORD=Mk7Other"}],
+    }
+    applied = {"kubectl.kubernetes.io/last-applied-configuration": json.dumps({"spec": spec})}
+    stored = masked({"metadata": {"name": "a", "annotations": applied}, "spec": spec})
+    assert markers_in(json.dumps(stored)) == set()
+    assert stored["spec"]["invocation"]["source"] == ["--secret=login"]
+    assert placeholder_problem(vary(stored, ["load.locustfile.env.API_TOKEN=new"])["spec"]) == ""
+
+
+def test_locust_conf_supplies_a_masked_setting(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("locustfile.py").write_text("import locust")
+    Path("locust.conf").write_text("api-token = new\nshop = other")
+    stored = {"spec": masked(of_load(inline="pass", settings={"api-token": "old", "shop": "lamps"}))}
+    again = with_locustfile(stored, Path("locustfile.py"))
+    assert again["spec"]["load"]["locustfile"]["settings"] == {"api-token": "new", "shop": "lamps"}
+
+
+def test_a_secret_may_supply_variables_but_no_code() -> None:
+    own = {"secrets": [{"name": "login", "key": "token"}], "env": {"API_TOKEN": "old"}}
+    stored = masked(of_load(**own))
+    assert stored["load"]["locustfile"]["secrets"] == own["secrets"]
+    assert placeholder_problem(stored) == ""
+    assert "inline" in placeholder_problem(masked(of_load(**own, inline='TOKEN = "old"')))
+
+
+def test_a_password_that_is_also_a_name_spoils_nothing_else() -> None:
+    def spec(password: str) -> dict[str, Any]:
+        env = [{"name": "DB_PASSWORD", "value": password}, {"name": "DB_HOST", "value": "bookshop"}]
+        return of_container(image="bookshop:1", env=env) | {"title": "The bookshop loses a pod"}
+
+    assert masked(spec("bookshop")) == spec(PLACEHOLDER)
+
+
+def test_the_labs_own_scenarios_and_examples_have_nothing_to_mask() -> None:
+    files = [*(ROOT / "chaos" / "scenarios").glob("*.yaml"), *(ROOT / "examples").rglob("*.yaml")]
+    assert len(files) > 50
+    for file in files:
+        documents = list(yaml.load_all(file.read_text(), Loader=yaml.CSafeLoader))
+        assert masked(documents) == documents, file
+
+
+def test_a_comparison_with_an_earlier_releases_run_shows_no_secret() -> None:
+    old = of_load(env={"API_TOKEN": "Mk7Here", "SHOP": "a"})
+    rows = setting_rows([old, masked(of_load(env={"API_TOKEN": "Mk7Other", "SHOP": "b"}))])
+    assert [row.texts for row in rows] == [["a", "b"]]
+
+
+def test_a_crashed_containers_last_line_is_masked() -> None:
+    container = {"name": "web", "env": [{"name": "DB_PASSWORD", "value": "Mk7Here"}]}
+    ended = {"exitCode": 1, "message": "cannot log in with Mk7Here"}
+    status = {"containerStatuses": [{"name": "web", "restartCount": 1, "state": {"terminated": ended}}]}
+    problem = problem_of(
+        {"metadata": {"name": "web-0"}, "spec": {"containers": [container]}, "status": status}
+    )
+    assert problem is not None
+    assert f"(cannot log in with {PLACEHOLDER})" in problem.message
+
+
+def test_an_error_does_not_repeat_the_secret_of_a_mistyped_option() -> None:
+    with pytest.raises(CliError, match=f"env.DB_PASWORD_TOKEN={PLACEHOLDER}'"):
+        vary({"spec": {}}, ["env.DB_PASWORD_TOKEN=Mk7Here"])
+
+
+def test_an_earlier_releases_run_keeps_its_verdict_and_loses_its_secret(tmp_path: Path) -> None:
+    """Its history has the real name of each request, so its expectations must keep theirs."""
+    endpoint = "GET /cart?token=abc"
+    expect = f'{{check: errorRate, during: fault, atMost: "0.05", endpoint: "{endpoint}"}}'
+    made = service_run(lambda *_: OK, expect, habits={0: endpoint})
+    made.record.spec["load"]["locustfile"] = {"inline": "pass", "env": {"API_TOKEN": "Mk7Here"}}
+    verdict = judged(made, tmp_path)
+    assert verdict.verdict == "Pass"
+    assert markers_in(json.dumps(verdict.settings)) == set()
+
+
+def test_expectations_keep_distinct_endpoints() -> None:
+    spec = {"expect": [{"endpoint": f"GET /?token={each}"} for each in "aba"]}
+    name = f"GET /?token={PLACEHOLDER}"
+    assert [each["endpoint"] for each in masked(spec)["expect"]] == [name, f"{name}~2", name]
+    assert masked(masked(spec)) == masked(spec)
+
+
+def test_a_refusal_names_every_variable_however_many_files_there_are() -> None:
+    files = {f"{number}.txt": PLACEHOLDER for number in range(30)}
+    env = {f"TOKEN_{number}": PLACEHOLDER for number in range(12)}
+    problem = placeholder_problem(of_load(files=files, env=env, secrets=[{"name": "login"}]))
+    assert [name for name in env if f"env.{name}," not in problem] == []
+    assert "files.19.txt and 10 more of the load's files" in problem
+
+
+def test_only_what_the_secrets_have_is_left_to_them() -> None:
+    own = {"env": {"A": PLACEHOLDER}, "settings": {"api-token": PLACEHOLDER}, "indexUrl": PLACEHOLDER}
+    spec = of_load(**own, secrets=[{"name": "login"}])
+    assert placeholder_problem(spec, from_secrets=["A", "LOCUST_API_TOKEN", "PIP_INDEX_URL"]) == ""
+    problem = placeholder_problem(spec, from_secrets=["LOCUST_API_TOKEN", "PIP_INDEX_URL"])
+    assert "in load.locustfile.env.A. Give" in problem

@@ -1,0 +1,86 @@
+"""A nemesis leaves out the faults that its nodes cannot do, and says which."""
+
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from faultlab.contract.run import MemberView, VerdictDocument
+from faultlab_chaos.contract.wire import Capabilities, Capability
+from faultlab_operator.core import Key
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.scenario.nemesis.plan import planned_faults
+from faultlab_operator.scenario.nemesis.spec import catalog
+from faultlab_operator.scenario.nemesis.targets import drawn_spec
+from faultlab_operator.scenario.reconciler import ScenarioReconciler
+
+from tests.unit.operator.scenario.surroundings import LEADS, NAMESPACE, JudgeHere, Lab, events_of, run
+from tests.unit.operator.scenario.test_nemesis import system, with_nemesis
+
+SAID = "the nemesis left out slowDisk, fullDisk, because node node-2 cannot do this: its kernel is too old"
+
+
+class Agents:
+    """The third node cannot intercept system calls."""
+
+    async def capabilities(self, node: str) -> Capabilities:
+        disk = Capability("disk", node != "node-2", "its kernel is too old")
+        return Capabilities(version="", kernel="", capabilities=(disk, Capability("nftables", True, "")))
+
+
+async def run_nemesis(lab: Lab, monkeypatch: pytest.MonkeyPatch, *faults: str) -> dict[str, Any]:
+    async def refresh(_system: Key) -> dict[str, MemberView]:
+        return {f"demo-{index}": MemberView(f"demo-{index}", True, LEADS) for index in range(3)}
+
+    monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
+    monkeypatch.setattr(lab.hub, "refresh", refresh, raising=False)
+    nemesis = {"faults": list(faults), "interval": "1s", "duration": "2s", "seed": 1}
+    store = {"kind": "RaftCluster", "metadata": {"name": "demo"}, "spec": {"replicas": 3}}
+    key = await lab.scenario(systems=[store], timeline=[], nemesis=nemesis)
+    reconciler = ScenarioReconciler(lab.services, lab.store, Agents())  # type: ignore[arg-type]
+    await run(lab, key, reconciler, until="WarmUp")
+    for index in range(3):
+        metadata = {"name": f"demo-{index}", "namespace": NAMESPACE}
+        lab.kube.put({"kind": "Pod", "metadata": metadata, "spec": {"nodeName": f"node-{index}"}})
+    status = await run(lab, key, reconciler)
+    await reconciler.close()
+    return status
+
+
+async def test_another_fault_takes_its_place_and_the_verdict_says_so(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lab, faults = Lab(tmp_path), ("slowDisk", "fullDisk", "partition")
+    assert planned_faults(with_nemesis(faults=list(faults), seed=1), 0)[0].kind == "DiskFault"
+    status = await run_nemesis(lab, monkeypatch, *faults)
+    assert [each["kind"] for each in status["faults"]] == ["NetworkPartition"]
+    assert not status.get("brokenOff")
+    stored = (lab.store.path(NAMESPACE, "run", "one") / "verdict.json").read_bytes()
+    assert msgspec.json.decode(stored, type=VerdictDocument).substitutions == (SAID,)
+    assert [each.message for each in events_of(lab)].count(SAID) == 1
+
+
+async def test_a_run_with_no_fault_left_is_inconclusive(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    status = await run_nemesis(Lab(tmp_path), monkeypatch, "slowDisk", "fullDisk")
+    assert (status["verdict"], status.get("faults") or []) == ("Inconclusive", [])
+    assert status["reasons"][0] == f"no fault is left to draw: {SAID}"
+    assert "the nemesis started no fault" in status["reasons"]
+
+
+def test_the_other_faults_and_all_times_stay_as_the_seed_has_them() -> None:
+    spec = with_nemesis(faults=["slowDisk", "pause", "kill"], duration="10m")
+    pairs = list(zip(planned_faults(spec, 1), planned_faults(spec, 1, {"slowDisk"}), strict=True))
+    assert all(full == less for full, less in pairs if full.name != "slowDisk")
+    assert all((full.rest_ms, full.duration_ms) == (less.rest_ms, less.duration_ms) for full, less in pairs)
+    assert {less.name for full, less in pairs if full.name == "slowDisk"} == {"pause", "kill"}
+
+
+def test_no_drawn_fault_needs_more_of_a_node_than_its_kind_does() -> None:
+    """Only that is asked for."""
+    for each in planned_faults(with_nemesis(faults=list(catalog()), duration="30m"), 1):
+        kind, spec = FAULTS[each.kind], drawn_spec(each, system(replicas=5))
+        spec["selector"] = {"system": {"kind": "RaftCluster", "name": "demo"}}
+        assert not kind.also_needs(kind.resource.parse({"metadata": {"name": "f"}, "spec": spec}))

@@ -1,0 +1,170 @@
+"""A run says at once why its pods do not start, and ends early only where waiting cannot help."""
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+from faultlab_operator.common.times import format_time
+from faultlab_operator.core import Cache, Key
+from faultlab_operator.scenario.observation import Plain
+from faultlab_operator.scenario.startup.obstacles import with_obstacles
+from faultlab_operator.scenario.world import ApplyLoad, SystemSeen
+
+from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, SimulatedWorld
+
+SHOP = Key("ExistingSystem", "lab", "shop")
+UNREADY = SystemSeen(exists=True, message="not ready")
+Pod = dict[str, Any]
+
+
+def at(seconds: float) -> str:
+    """The run begins to wait at 0."""
+    return format_time(EPOCH + timedelta(seconds=seconds))
+
+
+def pod(name: str, created_s: float = 0, **status: Any) -> Pod:
+    metadata = {"name": name, "namespace": "lab", "uid": name, "creationTimestamp": at(created_s)}
+    return {"kind": "Pod", "metadata": metadata, "status": status}
+
+
+def waiting(reason: str, message: str = "", name: str = "web", created_s: float = 0) -> Pod:
+    state = {"waiting": {"reason": reason, "message": message}}
+    return pod(name, created_s, containerStatuses=[{"name": "app", "state": state}])
+
+
+def crashing(restarts: int, last_start_s: float, created_s: float = 0, name: str = "web", **how: Any) -> Pod:
+    made = waiting("CrashLoopBackOff", "back-off 10s", name, created_s)
+    ended = {"exitCode": 1, "reason": "Error", "startedAt": at(last_start_s), **how}
+    made["status"]["containerStatuses"][0] |= {"restartCount": restarts, "lastState": {"terminated": ended}}
+    return made
+
+
+def ready(since_s: float) -> Pod:
+    return pod("db", conditions=[{"type": "Ready", "status": "True", "lastTransitionTime": at(since_s)}])
+
+
+def of_replica_set(made: Pod, template_hash: str) -> Pod:
+    owner = {"kind": "ReplicaSet", "name": f"web-{template_hash}", "controller": True}
+    made["metadata"] |= {"ownerReferences": [owner], "labels": {"pod-template-hash": template_hash}}
+    return made
+
+
+def system(cache: Cache, **status: Any) -> None:
+    metadata = {"name": "shop", "namespace": "lab", "uid": "shop"}
+    cache.put({"kind": "ExistingSystem", "metadata": metadata, "status": status})
+
+
+def seen(pods: list[Pod], now_s: float) -> SystemSeen:
+    cache = Cache()
+    system(cache, members=[{"name": each["metadata"]["name"]} for each in pods])
+    for each in pods:
+        cache.put(each)
+    return with_obstacles({SHOP: UNREADY}, cache, {}, EPOCH, EPOCH + timedelta(seconds=now_s))[SHOP]
+
+
+UNSCHEDULABLE = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "no CPU"}
+CASES = {
+    "invalid name": ([waiting("InvalidImageName")], 4, True),
+    "just after the run began": ([waiting("InvalidImageName", created_s=-900)], 1, False),
+    "never pulled": ([waiting("ErrImageNeverPull")], 4, True),
+    "no such tag": ([waiting("ErrImagePull", "docker.io/library/redis:99: not found")], 4, True),
+    "a registry that is slow": ([waiting("ImagePullBackOff", "i/o timeout")], 170, False),
+    "a registry that has failed for long": ([waiting("ImagePullBackOff", created_s=-900)], 4, True),
+    "a Secret that may come": ([waiting("CreateContainerConfigError")], 20, False),
+    "a Secret that did not come": ([waiting("CreateContainerConfigError")], 31, True),
+    "a busy runtime": ([waiting("CreateContainerError", "context deadline exceeded")], 170, False),
+    "no node yet": ([pod("web", conditions=[UNSCHEDULABLE])], 170, False),
+    "crashes alone": ([crashing(4, 75)], 76, True),
+    "has crashed for an hour": ([crashing(16, 5, created_s=-3600)], 6, True),
+    "runs out of memory": ([crashing(4, 75, exitCode=137, reason="OOMKilled")], 76, True),
+    "crashes twice after a slow pull": ([crashing(1, 100)], 101, False),
+    "its database still starts": ([crashing(4, 75), waiting("ContainerCreating", name="db")], 76, False),
+    "its database has just come": ([crashing(4, 75), ready(70)], 76, False),
+    "its database has long been there": ([crashing(4, 75), ready(5)], 76, True),
+    "crashed under an earlier fault": ([crashing(6, -2, created_s=-900)], 170, False),
+    "was killed": ([crashing(6, 2, created_s=-900, exitCode=137)], 170, False),
+    "its database backs off after a kill": (
+        [crashing(6, 75, created_s=-900), crashing(6, -2, created_s=-900, name="db", exitCode=137)],
+        76,
+        False,
+    ),
+}
+
+
+@pytest.mark.parametrize(("pods", "now_s", "hopeless"), CASES.values(), ids=CASES)
+def test_the_reason_shows_at_once_and_is_hopeless_only_if_it_cannot_pass(
+    pods: list[Pod], now_s: float, hopeless: bool
+) -> None:
+    found = seen(pods, now_s)
+    assert found.complaint.startswith("web: ")
+    assert found.message == f"not ready; {found.complaint}"
+    assert found.hopeless is hopeless
+
+
+def test_a_crash_is_reported_with_its_exit_code_and_its_log() -> None:
+    assert seen([crashing(1, 2, exitCode=3, message="Traceback\nKeyError: 'DB'\n")], 3).complaint == (
+        "web: CrashLoopBackOff: container app exited with code 3 (KeyError: 'DB'); read its log with "
+        "`kubectl -n lab logs web -c app --previous`"
+    )
+
+
+def test_a_broken_pod_that_a_rollout_replaces_is_no_obstacle() -> None:
+    broken = of_replica_set(waiting("InvalidImageName", created_s=-900), "a")
+    repaired = of_replica_set(waiting("ContainerCreating", name="web-new"), "b")
+    assert seen([broken], 10).hopeless
+    assert seen([broken, repaired], 10) == UNREADY
+
+
+def test_the_pods_of_the_labs_own_systems_count_too() -> None:
+    cache, key = Cache(), Key("RaftCluster", "lab", "demo")
+    cache.put(
+        {
+            "kind": key.kind,
+            "metadata": {"name": "demo", "namespace": "lab", "uid": "u"},
+            "spec": {"replicas": 3},
+        }
+    )
+    cache.put(waiting("ErrImageNeverPull", name="demo-1"))
+    found = with_obstacles({key: UNREADY}, cache, {}, EPOCH, EPOCH + timedelta(seconds=4))[key]
+    assert (found.complaint, found.hopeless) == ("demo-1: ErrImageNeverPull", True)
+
+
+@pytest.mark.parametrize(
+    ("reason", "now_s", "deployed", "hopeless"),
+    [
+        ("TooManyMembers", 4, True, True),
+        ("NothingSelected", 20, True, False),
+        ("NothingSelected", 31, True, True),
+        ("NothingSelected", 170, False, False),
+        ("NoAnswer", 170, True, False),
+    ],
+)
+def test_a_refused_system_is_waited_for_as_long_as_it_may_change(
+    reason: str, now_s: float, deployed: bool, hopeless: bool
+) -> None:
+    cache, web = Cache(), Key("Deployment", "lab", "web")
+    refusal = {"type": "Accepted", "status": "False", "reason": reason, "message": "why"}
+    system(cache, conditions=[refusal | {"lastTransitionTime": at(0)}])
+    systems = {SHOP: UNREADY, web: SystemSeen(exists=True, ready=deployed)}
+    found = with_obstacles(systems, cache, {web: Plain({})}, EPOCH, EPOCH + timedelta(seconds=now_s))[SHOP]
+    assert found.hopeless is hopeless
+    assert found.complaint == "shop: why" or not hopeless
+
+
+def test_a_hopeless_run_ends_at_once_with_the_reason() -> None:
+    def bad_image(world: SimulatedWorld) -> None:
+        stuck = SystemSeen(exists=bool(world.done), complaint="demo-0: InvalidImageName", hopeless=True)
+        world.seen = replace(world.seen, systems={DEMO: stuck})
+
+    world = SimulatedWorld(bend=bad_image).run()
+    assert world.progress.reasons == ("cannot become healthy: demo-0: InvalidImageName",)
+    assert world.now - EPOCH < timedelta(seconds=10)
+    assert not world.actions(ApplyLoad)
+
+
+def test_a_pull_that_fails_again_is_one_complaint() -> None:
+    pulls = {seen([waiting(reason)], 1).cause for reason in ("ErrImagePull", "ImagePullBackOff")}
+    assert len(pulls) == 1
+    assert seen([crashing(1, 0)], 1).cause not in pulls

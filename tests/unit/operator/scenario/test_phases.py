@@ -1,0 +1,413 @@
+"""The phases of a scenario under virtual time."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from datetime import timedelta
+
+import msgspec
+import pytest
+
+from faultlab.contract.load import LoadChange, LoadOffer, LoadPace, LoadWindow
+from faultlab.contract.replacement import Replacement
+from faultlab_operator.api import NetworkPartition
+from faultlab_operator.common.times import format_time, parse_time
+from faultlab_operator.scenario.observation import see_fault
+from faultlab_operator.scenario.phases import WARM_UP_PATIENCE_S
+from faultlab_operator.scenario.world import (
+    BeginPlan,
+    ChangeSystem,
+    Cleanup,
+    FinishLoad,
+    HealFault,
+    Observation,
+    OfferAtMost,
+    Progress,
+    SystemSeen,
+)
+
+from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, WAYS, SimulatedWorld, load_status, spec
+
+
+def test_a_run_goes_through_all_phases_in_order_and_cleans_up() -> None:
+    world = SimulatedWorld().run()
+    assert world.phases() == WAYS
+    assert world.progress.reasons == ()
+    assert len(world.actions(Cleanup)) == 1
+    assert [record.ended_at is not None for record in world.progress.phases] == [True] * len(WAYS)
+
+
+def test_the_fault_comes_at_its_time_and_the_load_goes_on_until_it_settled() -> None:
+    world = SimulatedWorld().run()
+    started = {name: world.progress.started_at(name) for name in WAYS}  # type: ignore[arg-type]
+    fault = world.fault_at["run-fault-1"]
+    assert 2.0 <= (fault - started["Fault"]).total_seconds() < 2.3
+    assert (started["FinalRead"] - started["Settle"]).total_seconds() >= 3.0
+    assert (started["Fault"] - started["WarmUp"]).total_seconds() >= 5.0
+    assert {phase for phase, action in world.done if isinstance(action, FinishLoad)} == {"FinalRead"}
+
+
+@pytest.mark.parametrize(("proven_s", "apart_s"), [(0.2, 4.0), (3.0, 6.5), (99.0, 10.0)])
+def test_a_fault_that_takes_effect_late_delays_those_after_it(proven_s: float, apart_s: float) -> None:
+    """They are to be 4 s apart. One that is never proven is over after 10 s."""
+
+    def proves(world: SimulatedWorld) -> None:
+        for name, fault in world.seen.faults.items():
+            stands = world.fault_at[name] + timedelta(seconds=proven_s)
+            if world.now >= stands and fault.record.observed_at is None:
+                record = msgspec.structs.replace(fault.record, observed_at=format_time(stands))
+                faults = {**world.seen.faults, name: replace(fault, record=record)}
+                world.seen = replace(world.seen, faults=faults)
+
+    partition = {"kind": "NetworkPartition", "spec": {"topology": {"type": "minority"}, "duration": "10s"}}
+    timeline = [{"at": "2s", "fault": partition}, {"at": "6s", "fault": partition}]
+    world = SimulatedWorld(spec(timeline=timeline), bend=proves).run()
+    apart = world.fault_at["run-fault-2"] - world.fault_at["run-fault-1"]
+    assert apart_s - 0.01 <= apart.total_seconds() < apart_s + 0.3
+
+
+@pytest.mark.parametrize(
+    ("replacement", "reasons"), [(Replacement(), ()), (None, ("the timeline did not end in time",))]
+)
+def test_only_a_fault_that_replaces_pods_may_outlast_its_duration(
+    replacement: Replacement | None, reasons: tuple[str, ...]
+) -> None:
+    def takes_90_s(world: SimulatedWorld) -> None:
+        for name, fault in world.seen.faults.items():
+            began = world.fault_at[name]
+            record = msgspec.structs.replace(
+                fault.record, injected_at=format_time(began), replacement=replacement
+            )
+            over = world.now - began > timedelta(seconds=90) or world.progress.phase != "Fault"
+            world.seen = replace(
+                world.seen, faults={name: replace(fault, record=record, over=over, closed=over)}
+            )
+
+    assert SimulatedWorld(bend=takes_90_s).run().progress.reasons == reasons
+
+
+def never_ready(world: SimulatedWorld) -> None:
+    world.seen = replace(
+        world.seen, systems={DEMO: SystemSeen(exists=bool(world.done), message="2 of 5 members are ready")}
+    )
+
+
+def load_dies(world: SimulatedWorld) -> None:
+    if world.progress.phase == "Fault" and world.fault_at:
+        world.seen = replace(world.seen, load=replace(world.seen.load, failed="its pod ended"))
+
+
+def fault_refused(world: SimulatedWorld) -> None:
+    faults = {
+        name: replace(fault, refused="no", over=True, closed=True)
+        for name, fault in world.seen.faults.items()
+    }
+    world.seen = replace(world.seen, faults=faults)
+
+
+def never_heals(world: SimulatedWorld) -> None:
+    faults = {name: replace(fault, closed=False) for name, fault in world.seen.faults.items()}
+    world.seen = replace(world.seen, faults=faults)
+
+
+def never_finishes(world: SimulatedWorld) -> None:
+    if world.seen.load.status is not None:
+        running = load_status("running", world.seen.load.status.monotonic_ns)
+        world.seen = replace(world.seen, load=replace(world.seen.load, status=running))
+
+
+def history_cannot_be_had(world: SimulatedWorld) -> None:
+    world.seen = replace(world.seen, history_collected=False)
+
+
+def judge_fails(world: SimulatedWorld) -> None:
+    world.seen = replace(world.seen, verdict=None, judge_error="the judge ended with code 2")
+
+
+@pytest.mark.parametrize(
+    ("bend", "reason"),
+    [
+        (never_ready, "not healthy within the timeout of 3m: demo: 2 of 5 members are ready"),
+        (load_dies, "the load failed: its pod ended"),
+        (fault_refused, "run-fault-1 was refused: no"),
+        (never_heals, "the heal of run-fault-1 was not verified in time"),
+        (never_finishes, "the final read took longer than 45 s"),
+        (history_cannot_be_had, "the load's history could not be fetched"),
+        (judge_fails, "the judge ended with code 2"),
+    ],
+)
+def test_whatever_goes_wrong_is_healed_and_ends_with_its_reason(
+    bend: Callable[[SimulatedWorld], None], reason: str
+) -> None:
+    world = SimulatedWorld(bend=bend).run()
+    assert reason in world.progress.reasons
+    assert "Heal" in world.phases()
+    assert "Check" in world.phases()
+    assert world.phases()[-1] == "Done"
+
+
+def ends_by_itself(world: SimulatedWorld) -> None:
+    """Two seconds after the fault, and then waits to be finished."""
+    status = world.seen.load.status
+    fault_at = world.fault_at.get("run-fault-1")
+    if (
+        status is not None
+        and status.phase == "running"
+        and fault_at
+        and world.now > fault_at + timedelta(seconds=2)
+    ):
+        ended = msgspec.structs.replace(status, phase="finishing", ended="after 4 s")
+        world.seen = replace(world.seen, load=replace(world.seen.load, status=ended))
+
+
+def test_a_loads_plan_begins_with_the_timeline_and_its_end_leads_on_to_the_verdict() -> None:
+    load = {"system": {"kind": "RaftCluster", "name": "demo"}, "stop": {"after": "4s"}}
+    world = SimulatedWorld(spec(load=load), bend=ends_by_itself).run()
+    assert {phase for phase, action in world.done if isinstance(action, BeginPlan)} == {"WarmUp"}
+    assert world.phases() == WAYS
+    assert world.progress.reasons == ()
+    assert len(world.actions(HealFault)) >= 1
+    settled = world.progress.started_at("FinalRead")
+    assert settled is not None
+    assert settled - world.fault_at["run-fault-1"] < timedelta(seconds=4), (
+        "nobody waits for a load that is over"
+    )
+    assert SimulatedWorld().run().actions(BeginPlan) == []
+
+
+def test_a_load_that_fails_under_a_fault_has_the_fault_healed_at_once() -> None:
+    world = SimulatedWorld(bend=load_dies).run()
+    assert world.actions(HealFault)
+    healed_in = world.progress.started_at("FinalRead")
+    assert healed_in is not None
+    assert healed_in - world.fault_at["run-fault-1"] < timedelta(seconds=1)
+    assert "Settle" not in world.phases()
+
+
+def test_a_run_beyond_its_timeout_is_broken_off() -> None:
+    world = SimulatedWorld(scenario=spec(timeout="10s")).run()
+    assert world.progress.reasons == ("the run took longer than its timeout of 10s",)
+    assert "Settle" not in world.phases()
+
+
+def test_a_system_in_use_is_left_alone_and_the_scenario_refused() -> None:
+    world = SimulatedWorld()
+    world.seen = Observation(systems={DEMO: SystemSeen(foreign="RaftCluster demo is in use by other")})
+    world.run()
+    assert world.phases() == ("Done",)
+    assert world.progress.refused == "RaftCluster demo is in use by other"
+    assert world.done == []
+
+
+def test_an_interrupted_fault_gives_a_reason_once_and_the_run_goes_on() -> None:
+    def interrupted(world: SimulatedWorld) -> None:
+        faults = {
+            name: replace(fault, interrupted="the operator was away")
+            for name, fault in world.seen.faults.items()
+        }
+        world.seen = replace(world.seen, faults=faults)
+
+    world = SimulatedWorld(bend=interrupted).run()
+    assert world.progress.reasons == ("the operator was away",)
+    assert world.phases() == WAYS
+
+
+def test_keys_that_the_final_read_did_not_come_to_are_a_reason() -> None:
+    def slow_to_read(world: SimulatedWorld) -> None:
+        status = world.seen.load.status
+        if status is not None and status.phase == "finished":
+            unread = replace(world.seen.load, status=msgspec.structs.replace(status, unread=17))
+            world.seen = replace(world.seen, load=unread)
+
+    world = SimulatedWorld(bend=slow_to_read).run()
+    assert world.progress.reasons == ("the final read did not reach 17 of the keys",)
+    assert world.phases() == WAYS
+
+
+@pytest.mark.parametrize(
+    ("conditions", "reason"),
+    [
+        ({"EffectObserved": "True"}, ""),
+        ({"EffectObserved": "Unknown"}, ""),
+        ({"EffectObserved": "False"}, "cut was seen to take effect, and later not any more: not cut: a to b"),
+        ({"Interrupted": "True"}, "cut was interrupted: not cut: a to b"),
+    ],
+)
+def test_an_interrupted_fault_reports_it(conditions: dict[str, str], reason: str) -> None:
+    listed = [
+        {"type": kind, "status": is_, "reason": "", "message": "not cut: a to b"}
+        for kind, is_ in conditions.items()
+    ]
+    status = {"observedAt": format_time(EPOCH), "conditions": listed}
+    cut = NetworkPartition(
+        metadata={"name": "cut"}, spec={"topology": {"type": "halves"}, "duration": "1s"}, status=status
+    )
+    assert see_fault(cut).interrupted == reason
+
+
+@pytest.mark.parametrize(
+    ("policy", "verdict", "cleans"),
+    [
+        ("always", "Fail", True),
+        ("onPass", "Pass", True),
+        ("onPass", "Fail", False),
+        ("never", "Pass", False),
+    ],
+)
+def test_cleanup_follows_its_policy(policy: str, verdict: str, cleans: bool) -> None:
+    def verdict_is(world: SimulatedWorld) -> None:
+        if world.seen.verdict is not None:
+            world.seen = replace(world.seen, verdict=verdict)  # type: ignore[arg-type]
+
+    world = SimulatedWorld(scenario=spec(cleanup=policy), bend=verdict_is).run()
+    assert bool(world.actions(Cleanup)) == cleans
+
+
+def test_a_run_goes_on_from_what_its_status_holds() -> None:
+    """A fresh operator has nothing but the progress: each phase is taken up in its middle."""
+    whole = SimulatedWorld().run()
+
+    def forget(world: SimulatedWorld) -> None:
+        world.progress = Progress(
+            phase=world.progress.phase,
+            phases=world.progress.phases,
+            reasons=world.progress.reasons,
+            broken_off=world.progress.broken_off,
+        )
+
+    assert SimulatedWorld(bend=forget).run().phases() == whole.phases()
+
+
+def test_a_scenario_without_faults_goes_straight_on() -> None:
+    assert SimulatedWorld(scenario=spec(timeline=[])).run().phases() == WAYS
+
+
+def test_a_machine_that_is_behind_is_offered_less_before_anything_is_broken() -> None:
+    """It finishes 200 operations a second, and 600 are wanted."""
+    offered = [600.0]
+
+    def slow(world: SimulatedWorld) -> None:
+        asked = [action.operations_per_second for action in world.actions(OfferAtMost)]
+        if asked and asked[-1] != offered[-1]:
+            offered.append(asked[-1])
+            world.offered_since = world.now
+        if world.seen.load.status is None:
+            return
+        behind, done = offered[-1] > 200, min(200.0, offered[-1])
+        p50_ms = 1000.0 if behind else 3.0
+        since_s = (world.now - world.offered_since).total_seconds() - 1 if len(offered) > 1 else 3.0
+        status = msgspec.structs.replace(
+            world.seen.load.status,
+            window=LoadWindow(done, done / 2, int(done), 0, 0, p50_ms, p50_ms),
+            offered_per_second=offered[-1],
+            pace=LoadPace(min(since_s, 3.0), done, p50_ms) if since_s > 0 else None,
+        )
+        world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+
+    world = SimulatedWorld(bend=slow).run()
+    assert offered == [600, 440, 220, 160]
+    assert {phase for phase, action in world.done if isinstance(action, OfferAtMost)} == {"WarmUp"}
+    assert world.phases() == WAYS
+    assert world.progress.reasons == ()
+
+
+def test_a_load_that_ends_by_itself_in_the_warm_up_is_a_reason_at_once() -> None:
+    def ended(world: SimulatedWorld) -> None:
+        if (status := world.seen.load.status) is not None and status.phase == "running":
+            status = msgspec.structs.replace(status, phase="finishing", ended="at the wish of its locustfile")
+            world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+
+    reasons = SimulatedWorld(bend=ended).run().progress.reasons
+    assert reasons[0] == "the load ended at the wish of its locustfile, before anything was broken"
+
+
+@pytest.mark.parametrize("phase", ["WarmUp", "Fault"])
+def test_a_load_that_is_stopped_on_its_page_is_a_reason_at_once(phase: str) -> None:
+    expected = "the load was stopped on Locust's page"
+    stop = LoadChange("stopped", "page", 0, format_time(EPOCH), expected)
+
+    def stopped(world: SimulatedWorld) -> None:
+        status = world.seen.load.status
+        if status is not None and status.phase == "running" and world.progress.phase == phase:
+            status = msgspec.structs.replace(status, phase="stopped", changes=(stop,))
+            world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+
+    world = SimulatedWorld(bend=stopped).run()
+    assert world.progress.reasons[0] == expected
+    assert ("Fault" in world.phases()) == (phase == "Fault")
+
+
+def test_the_warm_up_waits_for_a_slow_load_but_not_for_ever() -> None:
+    slow = SimulatedWorld(spec(warmUp={"duration": "5s", "minimumOperationsPerSecond": 200}))
+
+    def starve(world: SimulatedWorld) -> None:
+        if world.seen.load.status is not None:
+            window = LoadWindow(20, 10, 20, 0, 0, 1.0, 2.0)
+            status = msgspec.structs.replace(world.seen.load.status, window=window)
+            world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+
+    slow.bend = starve
+    slow.run()
+    (warm_up,) = [record for record in slow.progress.phases if record.name == "WarmUp"]
+    lasted_s = (parse_time(warm_up.ended_at or "") - parse_time(warm_up.started_at)).total_seconds()
+    wanted_s = slow.scenario.warm_up.duration.seconds
+    assert wanted_s + WARM_UP_PATIENCE_S <= lasted_s <= wanted_s + WARM_UP_PATIENCE_S + 2
+
+
+def test_a_run_changes_its_systems_in_order_and_waits_until_each_is_what_it_shall_be() -> None:
+    def becomes(world: SimulatedWorld) -> None:
+        if world.changed_at is not None and world.now - world.changed_at > timedelta(seconds=4):
+            system = world.seen.systems[DEMO]
+            world.seen = replace(world.seen, systems={DEMO: replace(system, ready=True)})
+
+    changes = [{"at": "3s", "spec": {"replicas": 3}}, {"at": "1s", "spec": {"replicas": 5}}]
+    world = SimulatedWorld(spec(timeline=[], changes=changes), bend=becomes).run()
+    assert world.progress.reasons == ()
+    assert list(dict.fromkeys(action.changed for action in world.actions(ChangeSystem))) == [0, 1]
+    began, ended = (
+        parse_time(record.started_at) for record in world.progress.phases if record.name in ("Fault", "Heal")
+    )
+    assert (ended - began).total_seconds() >= 7
+
+
+def test_a_system_that_does_not_become_what_it_shall_be_ends_the_run_inconclusively() -> None:
+    world = SimulatedWorld(spec(timeline=[], changes=[{"at": "1s", "spec": {"replicas": 5}}])).run()
+    assert any("demo did not complete its change" in reason for reason in world.progress.reasons)
+
+
+def test_a_slow_start_may_take_as_long_as_the_timeout_allows() -> None:
+    def volume_binds_late(world: SimulatedWorld) -> None:
+        ready = world.now > EPOCH + timedelta(seconds=120)
+        world.seen = replace(world.seen, systems={DEMO: SystemSeen(exists=True, ready=ready)})
+
+    world = SimulatedWorld(bend=volume_binds_late).run()
+    assert (world.phases(), world.progress.reasons) == (WAYS, ())
+
+
+def test_the_timeout_ends_the_settling() -> None:
+    world = SimulatedWorld(spec(settle="40s", timeout="25s")).run()
+    assert world.progress.reasons == ("the run took longer than its timeout of 25s",)
+    assert world.now < EPOCH + timedelta(seconds=27)
+
+
+@pytest.mark.parametrize(("recovers", "waited_s"), [(True, 3), (False, 2 + WARM_UP_PATIENCE_S)])
+def test_the_first_fault_waits_for_a_machine_that_fell_behind_after_the_warm_up(recovers, waited_s) -> None:
+    def falls_behind(world: SimulatedWorld) -> None:
+        if world.progress.phase != "Fault":
+            return
+        lowered = recovers and bool(world.actions(OfferAtMost))
+        since_s = (world.now - world.progress.started_at("Fault")).total_seconds()
+        p50_ms = 3.0 if lowered else 900.0
+        status = msgspec.structs.replace(
+            world.seen.load.status,
+            window=LoadWindow(440, 220, 440, 0, 0, p50_ms, p50_ms),
+            offered_per_second=440 if lowered else 600,
+            told=LoadOffer(at_most=440 if lowered else None),
+            pace=LoadPace(since_s - 1 if lowered else 3.0, 440, p50_ms),
+        )
+        world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+
+    world = SimulatedWorld(bend=falls_behind).run()
+    assert world.actions(OfferAtMost)[0] == OfferAtMost(440)
+    waited = world.fault_at["run-fault-1"] - world.progress.started_at("Fault")
+    assert waited.total_seconds() == pytest.approx(waited_s, abs=0.3)
+    assert world.progress.reasons == ()

@@ -1,0 +1,147 @@
+"""docs/reference/ says what the code says, describes everything, and has an anchor for everything."""
+
+import importlib
+import re
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+import typer
+import yaml
+
+from faultlab_cli.errors import CliError
+from faultlab_cli.library import SCENARIOS
+from faultlab_cli.main import app
+from faultlab_cli.reference.checks import OF_REQUESTS, explained
+from faultlab_cli.reference.fields import SCENARIO, flow, kinds
+from faultlab_cli.reference.paths import check_names
+from faultlab_cli.simulated.admission import Admission
+from faultlab_operator.kinds import KINDS
+from faultlab_operator.scenario import dry_run, manifests
+from faultlab_operator.scenario.resource import Scenario
+
+from tests.support import ROOT
+
+FOLDER = ROOT / "docs" / "reference"
+
+
+@pytest.fixture(scope="module")
+def tool() -> Iterator[Any]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(ROOT / "tools")
+        yield importlib.import_module("reference_pages")
+
+
+@pytest.fixture(scope="module")
+def pages(tool: Any) -> dict[str, str]:
+    return tool.pages()
+
+
+@pytest.fixture(scope="module")
+def admission() -> Admission:
+    return Admission("faultlab")
+
+
+def anchors(page: str) -> list[str]:
+    """Explicit ones, and those of headings for which GitHub and the site make the same."""
+    outside_code = re.sub(r"^```.*?^```", "", page, flags=re.DOTALL | re.MULTILINE)
+    headings = re.findall(r"^#+ ([-\w ,]+)$", outside_code, re.MULTILINE)
+    slugs = [heading.lower().replace(",", "").replace(" ", "-") for heading in headings]
+    return [*re.findall(r'<a id="(.+?)">', page), *slugs]
+
+
+def test_the_pages_are_up_to_date(tool: Any, pages: dict[str, str]) -> None:
+    written = tool.written()
+    stale = [name for name in sorted({*pages, *written}) if pages.get(name) != written.get(name)]
+    assert not stale, "run `make generate`"
+
+
+def test_every_field_has_a_description_and_an_anchor(pages: dict[str, str]) -> None:
+    assert kinds().keys() == KINDS.keys()
+    for kind in kinds().values():
+        fields, found = list(kind.root.walk()), anchors(pages[f"resources/{kind.name.lower()}.md"])
+        assert [each.full_name for each in (kind.root, *fields) if not each.description] == []
+        assert {"-".join(each.path).lower() for each in fields} <= {*found}
+        assert f"[{kind.name}]({kind.name.lower()}.md)" in pages["resources/README.md"]
+
+
+def test_every_check_anomaly_and_scenario_has_an_anchor(pages: dict[str, str]) -> None:
+    assert {name.lower() for name in check_names()} <= {*anchors(pages["checks.md"])}
+    assert {*SCENARIOS.names()} <= {*anchors(pages["scenarios.md"])}
+
+
+def test_every_command_and_option_has_a_description_and_an_anchor(tool: Any, pages: dict[str, str]) -> None:
+    found, undescribed = anchors(pages["commands.md"]), []
+    for top, group in typer.main.get_command(app).commands.items():
+        for name, command in tool.commands.walk(f"faultlab {top}", group):
+            heading, parameters = name.replace(" ", "-"), tool.commands.parameters(command)
+            options = {word[2:] for each in parameters for word in each.opts if word.startswith("--")}
+            assert heading in found
+            assert all(f"--{option}" in pages["commands.md"] for option in options)
+            assert command.help, name
+            undescribed += [
+                (name, each.name) for each in parameters if not tool.commands.help_of(command, each)
+            ]
+    assert "faultlab-run-option-set" in found
+    assert undescribed == []
+
+
+def test_every_value_of_the_chart_has_a_description_and_an_anchor(tool: Any, pages: dict[str, str]) -> None:
+    values = tool.chart_values.values()
+    assert [value.path for value in values if not value.description] == []
+    assert {"-".join(value.path).lower() for value in values} <= {*anchors(pages["chart-values.md"])}
+    assert ("artifacts", "keep", "runs") in [value.path for value in values]
+
+
+def test_no_anchor_has_two_meanings_and_links_lead_to_one(pages: dict[str, str]) -> None:
+    found = {(FOLDER / name).resolve(): Counter(anchors(page)) for name, page in pages.items()}
+    for name, page in pages.items():
+        own = (FOLDER / name).resolve()
+        assert [anchor for anchor, count in found[own].items() if count > 1] == [], name
+        for file, fragment in re.findall(r"\]\(([^)#\s]*)#([^)]+)\)", page):
+            assert fragment in found[(own.parent / file).resolve() if file else own], f"{name}: {file}"
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_examples_are_admitted(kind: str, pages: dict[str, str], admission: Admission) -> None:
+    examples = re.findall(r"```yaml\n(.*?)```", pages[f"resources/{kind.lower()}.md"], re.DOTALL)
+    assert examples
+    for example in map(yaml.safe_load, examples):
+        assert example["kind"] == kind
+        stored = admission.admit(example)
+        if kind == SCENARIO:
+            scenario = Scenario.parse(stored)
+            assert dry_run.unsupported_expectations(scenario) == []
+            for nested in manifests.everything(scenario, seed=1):
+                admission.admit({**nested, "metadata": {"name": nested["metadata"]["name"]}})
+
+
+def test_checks_need_and_take_the_fields_that_the_reference_names(admission: Admission) -> None:
+    def is_admitted(entry: dict[str, str]) -> bool:
+        spec = {"load": {"system": {"kind": "RaftCluster", "name": "demo"}}, "expect": [entry]}
+        scenario = {"apiVersion": "faultlab.dev/v1alpha1", "kind": SCENARIO, "metadata": {"name": "a"}}
+        try:
+            admission.admit({**scenario, "spec": spec})
+        except CliError:
+            return False
+        return True
+
+    optional = {"atMost": "1", "relativeTo": "warmUp", "endpoint": "/"}
+    # CEL is slow here, so one check stands for all that take the same fields.
+    alike = {(each.needs, each.takes, each.group == OF_REQUESTS): each for each in explained().values()}
+    for each in alike.values():
+        name = each.check.name
+        assert is_admitted(each.example), name
+        assert not (each.needs and is_admitted({"check": name})), name
+        named = " ".join((*each.needs, *each.takes)).split()
+        for field, value in optional.items():
+            if field not in each.example:
+                assert is_admitted({field: value, **each.example}) == (field in named), f"{name}: {field}"
+
+
+@pytest.mark.parametrize(
+    "value", ["10", "true", "no", "a: b", "1e3x", "", "5..", "a, b", 0.5, {"a": ["1", 2]}]
+)
+def test_values_are_shown_as_yaml_that_means_the_same(value: Any) -> None:
+    assert yaml.safe_load(f"[{flow(value)}]") == [value]

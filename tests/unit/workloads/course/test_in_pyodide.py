@@ -1,0 +1,86 @@
+"""The site's Python gives the same runs as this one. The lab itself does not support Pyodide's version."""
+
+import json
+import runpy
+import shutil
+import subprocess
+from typing import Any
+
+import google_crc32c
+import pytest
+
+from faultlab.course import catalogue, exercises
+
+from tests.support import ROOT
+
+PYTHON = ROOT / "operator/faultlab_operator/http/site/learn/python"
+BROWSER = ROOT / "tools/site/browser"
+CALL_EACH = """
+import { readFileSync } from "node:fs";
+const folder = process.argv[1];
+const { boot } = await import(`${folder}/boot.mjs`);
+const call = await boot((name) => new Uint8Array(readFileSync(`${folder}/${name}`)), folder);
+for (const [target, values] of JSON.parse(readFileSync(0))) console.log(call(target, values));
+"""
+
+pytestmark = pytest.mark.timeout(900)
+needs_site = pytest.mark.skipif(
+    not (PYTHON.is_dir() and shutil.which("node")), reason="needs Node and the site: make docs"
+)
+
+
+def in_pyodide(target: str, requests: list[dict[str, Any]]) -> list[Any]:
+    """The result of a call with each request."""
+    calls = json.dumps([(target, json.dumps(request)) for request in requests])
+    node = ["node", "--input-type=module", "--eval", CALL_EACH, str(PYTHON)]
+    output = subprocess.run(node, input=calls, stdout=subprocess.PIPE, text=True, check=True).stdout
+    answers = [json.loads(line) for line in output.splitlines()]
+    assert [answer for answer in answers if "error" in answer] == []
+    return [json.loads(answer["result"]) for answer in answers]
+
+
+def assert_same_runs(requests: list[dict[str, Any]]) -> None:
+    simulate = runpy.run_path(str(BROWSER / "faultlab_browser.py"))["simulate"]
+    for request, there in zip(requests, in_pyodide("faultlab_browser:simulate", requests), strict=True):
+        here = simulate(**request)
+        stale = f"{request} differs; has `make docs` run since the last change?"
+        assert here["run"].hash, f"{request} has no hash"
+        assert there["run"]["hash"] == here["run"].hash, stale
+        assert there["run"]["facts"] == pytest.approx(here["run"].facts), stale
+        assert [step["text"] for step in there["run"]["steps"]] == [step.text for step in here["run"].steps]
+
+
+def simulated() -> list[Any]:
+    return [lesson for lesson in map(catalogue.load, catalogue.names()) if lesson.simulated]
+
+
+@needs_site
+def test_a_lesson_on_each_system_has_the_same_hash() -> None:
+    by_system = {lesson.experiment()["system"]: lesson for lesson in simulated()}
+    assert_same_runs([{"name": lesson.name, "settings": {}, "seed": 3} for lesson in by_system.values()])
+
+
+@needs_site
+@pytest.mark.soak
+def test_both_runs_of_every_lesson_have_the_same_hash() -> None:
+    assert_same_runs(
+        [
+            {"name": lesson.name, "settings": settings, "seed": lesson.seed}
+            for lesson in simulated()
+            for settings in (lesson.resolve(), lesson.other())
+        ]
+    )
+
+
+@needs_site
+@pytest.mark.soak
+def test_the_solution_of_every_exercise_passes() -> None:
+    requests = [{"name": each.name, "code": each.solution} for each in exercises.catalogue()]
+    results = in_pyodide("faultlab.course.exercises.checking:check", requests)
+    assert [result for result in results if result["outcome"] != "passed"] == []
+
+
+def test_the_stand_in_computes_the_librarys_checksums() -> None:
+    stand_in, data = runpy.run_path(str(BROWSER / "google_crc32c.py")), bytes(range(256)) * 3
+    assert stand_in["value"](data) == google_crc32c.value(data)
+    assert stand_in["extend"](0xDEADBEEF, data) == google_crc32c.extend(0xDEADBEEF, data)

@@ -1,0 +1,61 @@
+"""Connections as the load has them in its own process, where gevent has patched the sockets."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+
+from tests.unit.workloads.load.fake_member import serving
+
+SCRIPT = """
+from gevent import monkey; monkey.patch_all()
+import json, sys, time
+import gevent
+from faultlab.load.dialects.contract import Indefinite
+from faultlab.load.dialects.resp import RespConnection
+
+port = int(sys.argv[1])
+found = {}
+
+def ask(name, *command, timeout_s=5.0, again=None):
+    connection = RespConnection("127.0.0.1", port, 5.0)
+    began = time.monotonic()
+    try:
+        for each in (*([again] if again else ()), command):
+            answer = connection.exchange(each, time.monotonic() + timeout_s)
+        found[name] = len(answer) if isinstance(answer, bytes) else str(answer)
+    except Indefinite as error:
+        found[name] = str(error)
+    found[name + " took"] = time.monotonic() - began
+    connection.close()
+    connection.close()
+
+gevent.joinall([
+    gevent.spawn(ask, "large", "SET", "k", "x" * 8_000_000),
+    gevent.spawn(ask, "silent", "SILENT", timeout_s=0.5),
+    gevent.spawn(ask, "silent later", "SILENT", timeout_s=0.5, again=("SET", "k", "v")),
+    gevent.spawn(ask, "gone", "GONE"),
+], raise_error=True)
+print(json.dumps(found))
+"""
+
+
+@pytest.mark.timeout(60)
+def test_a_connection_takes_what_is_large_and_gives_up_what_is_late() -> None:
+    def answer(command: list[bytes]) -> bytes | None:
+        if command[0] == b"GONE":
+            return None
+        return b"" if command[0] == b"SILENT" else b"$%d\r\n%b\r\n" % (len(command[2]), command[2])
+
+    with serving(answer) as member:
+        done = subprocess.run(
+            [sys.executable, "-c", SCRIPT, str(member.port)], capture_output=True, timeout=50, check=False
+        )
+    assert done.returncode == 0, done.stderr.decode()
+    found = json.loads(done.stdout)
+    assert found["large"] == 8_000_000
+    for name in ("silent", "silent later"):
+        assert found[name] == "no answer within the operation's timeout"
+        assert 0.5 <= found[f"{name} took"] < 5
+    assert found["gone"] == "the member closed the connection before it answered"

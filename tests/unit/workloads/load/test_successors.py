@@ -1,0 +1,71 @@
+"""A load follows pods that are replaced."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from faultlab.contract.load import Keys, LoadConfig
+from faultlab.contract.member import PeerAddress
+from faultlab.contract.run import MemberView
+from faultlab.history.reading import read_events
+from faultlab.load.dialects import addresses
+from faultlab.load.worker import Worker, history_path
+from faultlab_operator.loads.reconciler import relocated
+
+from tests.unit.workloads.load.fake_member import serving, store
+
+
+@pytest.fixture(autouse=True)
+def empty_table() -> Iterator[None]:
+    yield
+    addresses.update((), {})
+
+
+def worker_of(directory: Path, members: tuple[PeerAddress, ...], keys: int) -> Worker:
+    """On a clock that only sleeping moves."""
+    slept: list[float] = []
+    config = LoadConfig("demo", members, keys=Keys(count=keys), data_dir=str(directory), sessions=False)
+    return Worker(
+        config, number=0, workers=1, start_ns=0, sleep=slept.append, clock=lambda: int(sum(slept) * 1e9)
+    )
+
+
+def answered_by(directory: Path) -> list[str | None]:
+    return [event.member for event in read_events(history_path(str(directory), 0)) if event.type != "invoke"]
+
+
+def test_only_a_pod_that_answers_takes_a_place_and_only_that_of_one_that_has_left() -> None:
+    before = {"cache-a": "10.0.0.1", "db-0": "10.0.0.2", "cache-b": "10.0.0.3", "cache-c": "10.0.0.4"}
+    hosts = {"cache-c": "10.0.0.4", "cache-stuck": "10.0.0.5", "cache-new": "10.0.0.6"}
+    answers = {"db-0": False, "cache-c": True, "cache-stuck": False, "cache-new": True}
+    reported = relocated(before, hosts, {name: MemberView(name, up) for name, up in answers.items()})
+    after = [("cache-new", "10.0.0.6"), ("db-0", None), ("cache-b", None), ("cache-c", "10.0.0.4")]
+    assert list(reported.items()) == after
+    assert list(addresses.succeeded(before, dict(sorted(reported.items(), reverse=True))).items()) == after
+    assert list(addresses.succeeded(reported, reported).items()) == after, "it may be sent twice"
+
+
+def test_a_client_leaves_a_terminating_pod_that_still_answers_for_its_successor(tmp_path: Path) -> None:
+    with serving(store()) as old, serving(store(), "127.0.0.2", old.port) as new:
+        members = (PeerAddress("old", "127.0.0.1", client_port=old.port),)
+        worker = worker_of(tmp_path, members, keys=1)
+        client = worker.new_client()
+        worker.run_one(client)
+        addresses.update(members, {"new": "127.0.0.2"})
+        worker.run_one(client)
+        client.close()
+    worker.recorder.close()
+    assert answered_by(tmp_path) == ["old", "new"]
+    assert (len(old.commands), len(new.commands)) == (1, 1)
+
+
+def test_the_final_read_does_not_wait_for_a_pod_that_is_gone(tmp_path: Path) -> None:
+    with serving(store()) as there:
+        members = tuple(PeerAddress(f"m-{n}", f"127.0.0.{n}", client_port=there.port) for n in (1, 2))
+        addresses.update(members, {"m-1": "127.0.0.1", "m-2": None})
+        worker = worker_of(tmp_path, members, keys=500)
+        worker.drain()
+        worker.finish()
+    assert worker.unread == 0
+    assert answered_by(tmp_path).count("m-1") == 500

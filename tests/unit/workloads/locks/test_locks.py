@@ -1,0 +1,454 @@
+"""What every lock promises, asked of each backend on real servers, and what is special to each."""
+
+import os
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from faultlab.locks import Busy, Hold, Locker, LockError, Lost, Unsure, locker
+from faultlab.locks.etcd_client import EtcdClient
+from faultlab.locks.lease_renewal import KeptHold
+from faultlab.locks.servers import Servers
+
+from tests.unit.workloads.locks.servers import Relay, etcd, free_port, redis, store
+
+LEASE_S = 60.0
+"""The lease of tests in which none is to expire."""
+PATIENCE_S = 30.0
+"""For answers that are certain to come. A locker's own timeout is at most a second, which a stall exceeds."""
+LONG_S = 8.0
+"""The lease of tests that bound a wait by a share of it: a stall of the machine must fit into that share."""
+
+
+@pytest.fixture(scope="module")
+def urls(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
+    folder = tmp_path_factory.mktemp("locks")
+    with ExitStack() as stack:
+        ports = [free_port() for _ in range(5)]
+        for port in ports:
+            stack.enter_context(redis(port, folder))
+        hosts = [f"127.0.0.1:{port}" for port in ports]
+        yield {
+            "redis": f"redis://{hosts[0]}",
+            "redis-py": f"redis://{hosts[0]}/1?client=redis-py",
+            "redlock": f"redlock://{','.join(hosts)}",
+            "etcd": f"etcd://127.0.0.1:{stack.enter_context(etcd(folder))}",
+            "raft": f"raft://127.0.0.1:{stack.enter_context(store(folder))}",
+        }
+
+
+class Pair(NamedTuple):
+    """Two clients of one backend."""
+
+    one: Locker
+    other: Locker
+    lease_s: float
+
+
+@pytest.fixture(params=["redlock", "etcd", "raft", "redis-py"])  # one Redis is a Redlock of one server
+def two(request: pytest.FixtureRequest, urls: dict[str, str]) -> Iterator[Pair]:
+    # A renewal may be a second late. etcd's leases are whole seconds.
+    url, lease_s = urls[request.param], 2.0 if request.param == "etcd" else 1.6
+    with locker(url, LEASE_S, PATIENCE_S) as one, locker(url, LEASE_S, PATIENCE_S) as other:
+        yield Pair(one, other, lease_s)
+
+
+class Trio(NamedTuple):
+    """Redis servers of one lock."""
+
+    ports: list[int]
+    servers: list["subprocess.Popen[bytes]"]
+    folder: Path
+
+    def url(self, options: str = "") -> str:
+        return f"redlock://{','.join(f'127.0.0.1:{port}' for port in self.ports)}{options}"
+
+    def stop(self, number: int) -> None:
+        self.servers[number].kill()
+        self.servers[number].wait()
+
+
+def test_one_holds_it_at_a_time_and_the_next_gets_it_when_it_is_released(two: Pair) -> None:
+    one, other, _ = two
+    first = one.acquire("shared", LEASE_S, None)
+    with pytest.raises(Busy):
+        other.acquire("shared", LEASE_S, 0.1)
+    one.release(first)
+    second = other.acquire("shared", LEASE_S, LONG_S)
+    assert (first.token or 0) < (second.token or 1)
+    with pytest.raises(Lost):
+        one.release(first)
+    other.release(second)
+
+
+def test_a_lock_outlives_its_lease_only_while_it_is_extended(two: Pair) -> None:
+    one, other, lease_s = two
+    hold = one.acquire("leased", lease_s, None)
+    lost: list[str] = []
+    with KeptHold(one, hold, lease_s, lost.append) as kept:
+        with pytest.raises(Busy):
+            other.acquire("leased", lease_s, lease_s * 1.2)
+        assert kept.hold.valid_until > hold.valid_until
+    assert lost == []
+    later = other.acquire("leased", LEASE_S, lease_s * 3)
+    assert time.monotonic() >= kept.hold.valid_until - 0.05
+    with pytest.raises(Lost):
+        one.extend(kept.hold, lease_s)
+    other.release(later)
+
+
+@pytest.fixture
+def three(tmp_path: Path) -> Iterator[Trio]:
+    with ExitStack() as stack:
+        ports = [free_port() for _ in range(3)]
+        yield Trio(ports, [stack.enter_context(redis(port, tmp_path)) for port in ports], tmp_path)
+
+
+def test_redlock_holds_with_a_majority_and_not_without(three: Trio) -> None:
+    with locker(three.url(), LEASE_S, PATIENCE_S) as lock:
+        hold = lock.acquire("x", LEASE_S, 1.0)
+        three.servers[0].send_signal(signal.SIGSTOP)
+        began = time.monotonic()
+        for _ in range(20):
+            hold = lock.extend(hold, LEASE_S)
+        assert time.monotonic() - began < LONG_S, "a server that says nothing was waited for"
+    three.stop(1)
+    with locker(three.url(), LONG_S) as lock:
+        with pytest.raises(Unsure):
+            lock.extend(hold, LONG_S)
+        with pytest.raises(Unsure, match="2 of 3 servers did not answer"):
+            lock.acquire("y", LONG_S, 0.2)
+
+
+def test_a_server_that_forgot_gives_the_lock_away_unless_it_stays_away_for_a_lease(three: Trio) -> None:
+    """The first holder has two of three servers; one comes back empty and makes the other majority."""
+    with locker(three.url(), LEASE_S, PATIENCE_S) as one:
+        three.stop(2)
+        hold = one.acquire("x", LEASE_S, 0.0)
+        three.stop(1)
+        with redis(three.ports[1], three.folder), redis(three.ports[2], three.folder):
+            careful = locker(three.url("?restarts=delayed"), LEASE_S, PATIENCE_S)
+            with careful, pytest.raises(Unsure, match="started less than a lease ago"):
+                careful.acquire("x", LEASE_S, 0.0)
+            with locker(three.url(), LEASE_S, PATIENCE_S) as other:
+                second = other.acquire("x", LEASE_S, 0.2)
+            assert time.monotonic() < min(hold.valid_until, second.valid_until), "two holders at once"
+
+
+def test_counted_tokens_go_back_where_servers_have_counted_apart(three: Trio) -> None:
+    """Why Redis has no fencing token, though it can count: nothing keeps its counters in step."""
+    counted = "?tokens=counted"
+    with locker(f"redis://127.0.0.1:{three.ports[0]}{counted}", LEASE_S, PATIENCE_S) as alone:
+        for _ in range(5):
+            alone.release(alone.acquire("x", LEASE_S, 0.0))
+    with locker(three.url(counted), LEASE_S, PATIENCE_S) as lock:
+        first = lock.acquire("x", LEASE_S, 0.0)
+        lock.release(first)
+        second = lock.acquire("x", LEASE_S, 0.0)
+        lock.release(second)
+        three.stop(0)
+        third = lock.acquire("x", LEASE_S, 1.0)
+    assert (first.token, second.token, third.token) == (6, 7, 3)
+
+
+def test_an_etcd_lock_is_lost_with_its_key_and_shares_nothing_with_a_longer_name(
+    urls: dict[str, str],
+) -> None:
+    url = urls["etcd"]
+    with locker(url, LEASE_S, PATIENCE_S) as one, locker(url, LEASE_S, PATIENCE_S) as other:
+        hold = one.acquire("jobs", LEASE_S, 0.0)
+        other.release(other.acquire("jobs/nightly", LEASE_S, 0.0))
+        again = other.acquire("jobs/nightly", LEASE_S, 0.0)
+        one.release(one.extend(hold, LEASE_S))
+        with pytest.raises(Lost, match="its key is gone"):
+            one.extend(hold, LEASE_S)
+        other.release(again)
+
+
+def test_a_free_lock_of_etcd_is_had_at_once_though_the_last_holds_lease_is_over(urls: dict[str, str]) -> None:
+    with locker(urls["etcd"], LEASE_S, PATIENCE_S) as one:
+        hold = one.acquire("idle", LEASE_S, 0.0)
+        one.release(hold)
+        EtcdClient("127.0.0.1", port_of(urls["etcd"]), PATIENCE_S).revoke(int(hold.secret, 16))
+        one.release(one.acquire("idle", LEASE_S, 0.0))
+
+
+@pytest.mark.parametrize("lost", ["requests", "answers"])
+def test_a_member_of_etcd_that_says_nothing_is_left_for_another(lost: str, urls: dict[str, str]) -> None:
+    """Whether or not what it was asked is done, no place in the queue is taken twice, and none left over."""
+    port, name = urls["etcd"].rpartition(":")[2], f"silent-{lost}"
+    lease_s = 2 * LONG_S  # A quarter must hold the wait for the silent member, up to a second, and a stall.
+    with Relay(int(port)) as first, Relay(int(port)) as second, locker(urls["etcd"], LONG_S) as other:
+
+        def only(silent: Relay) -> float:
+            for relay in (first, second):
+                relay.let_pass()
+            silent.flows[lost].clear()
+            return time.monotonic() + lease_s / 4
+
+        with locker(f"etcd://127.0.0.1:{first.port},127.0.0.1:{second.port}", LONG_S) as one:
+            one.release(one.acquire(name, lease_s, lease_s / 2))
+            due = only(first)
+            hold = one.acquire(name, lease_s, lease_s / 2)
+            assert time.monotonic() < due
+            due = only(second)
+            extended = one.extend(hold, lease_s)
+            assert time.monotonic() < due
+            assert extended.valid_until > hold.valid_until
+            due = only(first)
+            one.release(extended)
+            assert time.monotonic() < due
+            next_hold = other.acquire(name, LONG_S, 0.0)
+            assert (next_hold.token or 0) > (hold.token or 0)
+
+            with ThreadPoolExecutor(1) as pool:
+                looks = one.looks
+                waiting = pool.submit(one.acquire, name, LONG_S, 2 * LONG_S)
+                while one.looks == looks:
+                    time.sleep(0.01)
+                time.sleep(LONG_S * 0.4)  # it waits, and has renewed its lease meanwhile
+                only(second)
+                other.release(next_hold)
+                released_at = time.monotonic()
+                one.release(waiting.result())
+                assert time.monotonic() - released_at < LONG_S * 3 / 4
+            other.release(other.acquire(name, LONG_S, 0.0))
+
+
+def test_who_waits_for_etcds_lock_for_longer_than_the_lease_keeps_the_place(urls: dict[str, str]) -> None:
+    with ExitStack() as stack:
+        first, second, third = (stack.enter_context(locker(urls["etcd"], 2.0)) for _ in range(3))
+        hold = first.acquire("long", 10.0, 0.0)
+        pool = stack.enter_context(ThreadPoolExecutor(1))
+        waiting = pool.submit(second.acquire, "long", 1.0, 10.0)
+        while not second.looks:
+            time.sleep(0.01)
+        time.sleep(2.5)
+        first.release(hold)
+        second.release(waiting.result())
+        assert second.looks == 2, "one look to get into the queue, and one when it is its turn"
+        third.release(third.acquire("long", 1.0, 0.0))
+
+
+def test_each_member_of_etcd_is_reached_by_its_own_name(urls: dict[str, str], tmp_path: Path) -> None:
+    """Though all have another name in common, as the pods of a service have in the embedded world."""
+    url = urls["etcd"].replace("127.0.0.1", "member.all")
+    hosts = tmp_path / "hosts"
+    hosts.write_text("127.0.0.2 all\n127.0.0.1 all\n127.0.0.2 other.all\n127.0.0.1 member.all\n")
+    script = f"mount --bind {hosts} /etc/hosts; exec {FAULTLAB} lock -b {url} x echo held"
+    with socket.create_server(("127.0.0.2", int(url.rpartition(":")[2]))) as other:
+        command = ["unshare", "-m" if os.geteuid() == 0 else "-Urm", "sh", "-c", script]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
+        other.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            other.accept()
+    assert (done.stdout, done.stderr) == ("held\n", "")
+
+
+def test_a_holder_hears_in_time_that_its_lease_ends_though_it_still_waits_for_an_answer() -> None:
+    answers = threading.Event()
+
+    class Silent:
+        def extend(self, _hold: Hold, _lease_s: float) -> Hold:
+            answers.wait(LEASE_S)
+            raise Unsure("no answer")
+
+    lost: list[tuple[str, float]] = []
+    hold = Hold("x", "secret", time.monotonic() + LEASE_S)
+    notice_s = LEASE_S - 0.3  # due just after the first renewal began, and long before the end
+
+    def on_lost(why: str) -> None:
+        lost.append((why, time.monotonic()))
+        answers.set()
+
+    with KeptHold(Silent(), hold, 0.6, on_lost, notice_s=notice_s):  # type: ignore[arg-type]
+        assert answers.wait(LONG_S)
+    ((why, at),) = lost
+    assert "before its lease of 0.6 s expired" in why
+    assert hold.valid_until - notice_s <= at < hold.valid_until
+
+
+def port_of(url: str) -> int:
+    return int(url.rpartition(":")[2])
+
+
+def test_a_url_may_name_a_database(urls: dict[str, str]) -> None:
+    url = urls["redis"]
+    with locker(url, 60) as plain, locker(f"{url}/0", 60) as zero, locker(f"{url}/2", 60) as other:
+        plain.acquire("numbered", 60, None)
+        with pytest.raises(Busy):
+            zero.acquire("numbered", 60, 0.0)
+        other.release(other.acquire("numbered", 60, 0.0))
+    with locker(f"{url}/99", 60) as missing, pytest.raises(Unsure, match="DB index is out of range"):
+        missing.acquire("numbered", 60, 0.0)
+
+
+@pytest.mark.parametrize("backend", ["redis", "raft"])
+@pytest.mark.parametrize(("write", "read", "data"), [("SET", "GET", b"row"), ("SADD", "SMEMBERS", [b"row"])])
+def test_a_lock_named_like_a_data_key_is_refused_and_the_data_kept(
+    backend: str, write: str, read: str, data: object, urls: dict[str, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("faultlab.locks.redlock.DIAGNOSE_EVERY_S", 0.0)
+    with Servers([("127.0.0.1", port_of(urls[backend]))], 30) as server, locker(urls[backend], 60) as lock:
+        lock.release(lock.acquire("ready", 60, None))
+        server.ask(write, f"data-{write}", "row")
+        for wait_s in (0.0, None):
+            with pytest.raises(LockError, match="holds data, not a lock"):
+                lock.acquire(f"data-{write}", 60, wait_s)
+        assert server.ask(read, f"data-{write}") == [data]
+
+
+def test_redlock_names_the_servers_that_are_down_or_listed_twice(urls: dict[str, str]) -> None:
+    port, down = port_of(urls["redis"]), [f"127.0.0.1:{free_port()}" for _ in range(2)]
+    expected = f"^2 of 3 servers did not answer: {down[0]}: .*; {down[1]}: "
+    with (
+        locker(f"redlock://127.0.0.1:{port},{','.join(down)}", 60) as lock,
+        pytest.raises(Unsure, match=expected),
+    ):
+        lock.acquire("minority", 60, 0.0)
+    twice = locker(f"redlock://127.0.0.1:{port},localhost:{port},{down[0]}", 60)
+    with twice, pytest.raises(LockError, match=f"and localhost:{port} are the same server"):
+        twice.acquire("twice", 60, 0.0)
+
+
+@pytest.mark.parametrize("backend", ["raft", "etcd"])
+def test_no_wait_is_needed_while_the_first_member_is_down(backend: str, urls: dict[str, str]) -> None:
+    url = urls[backend].replace("//", f"//127.0.0.1:{free_port()},")
+    with locker(urls[backend], 60, 30) as direct, locker(url, 60, 30) as one, locker(url, 60, 30) as other:
+        one.release(direct.acquire("first-down", 60, None))
+        other.release(other.acquire("first-down", 60, 0.0))
+
+
+def test_a_login_is_harmless_where_etcd_has_no_authentication(urls: dict[str, str]) -> None:
+    with locker(urls["etcd"].replace("//", "//user:pw@"), 60) as lock:
+        lock.release(lock.acquire("login", 60, None))
+
+
+def test_an_etcd_waiter_learns_at_the_next_renewal_that_its_lease_is_gone(urls: dict[str, str]) -> None:
+    with closing(EtcdClient("127.0.0.1", port_of(urls["etcd"]), 30)) as client:
+        client.revoke(lease := client.grant(60))
+        began = time.monotonic()
+        assert client.await_change(b"untouched", 1, wait_s=60, lease=lease, every_s=0.01)
+        assert time.monotonic() - began < 30
+
+
+def test_a_password_is_shown_to_each_server_and_a_wrong_one_named(tmp_path: Path) -> None:
+    port = free_port()
+    with redis(port, tmp_path, "--requirepass", "s3:cret"):
+        with locker(f"redis://:s3%3Acret@localhost:{port}", LEASE_S, PATIENCE_S) as lock:
+            lock.release(lock.acquire("x", LEASE_S, 0.0))
+        wrong = locker(f"redis://:wrong@localhost:{port}", LEASE_S, PATIENCE_S)
+        with wrong, pytest.raises(Unsure, match="WRONGPASS"):
+            wrong.acquire("x", LEASE_S, 0.0)
+
+
+@pytest.mark.parametrize(
+    ("url", "lease_s", "expected"),
+    [
+        ("redlock://a,b", 1, "odd number"),
+        ("redis://a,b", 1, "redlock://"),
+        ("etcd://a", 1, "a lease of at least 2 s"),
+        ("zookeeper://a", 1, "names no backend"),
+        ("redis://a:port", 1, "not an address"),
+        ("redis://a?token=counted", 1, "tokens=counted and restarts=delayed"),
+        ("raft://a?tokens=counted", 1, "no options"),
+        ("redis://a/one", 1, "not a database number"),
+        ("etcd://a/1", 2, "has no databases"),
+        ("redis://me:secret@a:port", 1, r"'redis://\*\*\*@a:port'"),
+        ("redis://:6379", 1, "not an address"),
+    ],
+)
+def test_what_cannot_be_a_lock_is_refused_with_what_to_write(url: str, lease_s: float, expected: str) -> None:
+    with pytest.raises(LockError, match=expected):
+        locker(url, lease_s)
+
+
+FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
+
+
+def lock(*arguments: str) -> subprocess.CompletedProcess[str]:
+    command = [FAULTLAB, "lock", *arguments]
+    return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+
+
+def test_a_command_runs_under_a_lock_and_ends_with_it(tmp_path: Path) -> None:
+    port = free_port()
+    url = f"redis://127.0.0.1:{port}"
+    with redis(port, tmp_path) as server:
+        assert lock("-b", url, "job", "--", "sh", "-c", "echo done; exit 3").returncode == 3
+        with locker(url, LEASE_S, PATIENCE_S) as other:
+            hold = other.acquire("job", LEASE_S, None)
+            taken = lock("-b", url, "-n", "-E", "9", "job", "--", "echo", "never")
+            assert (taken.returncode, taken.stdout) == (9, "")
+            assert "held by somebody else" in taken.stderr
+            other.release(hold)
+        missing = lock("-b", url, "job", "--", "/nowhere/program")
+        assert (missing.returncode, missing.stderr) == (
+            69,
+            "faultlab: /nowhere/program: No such file or directory\n",
+        )
+        absent = f"kill -STOP {server.pid}; sleep 0.75; kill -CONT {server.pid}; sleep 2; echo held"
+        assert lock("-b", url, "--lease", "2500ms", "job", "--", "sh", "-c", absent).stdout == "held\n"
+        limited = lock("-b", url, "--at-most", "200ms", "job", "--", "sleep", "20")
+        assert limited.returncode == 75
+        assert "held for 0.2 s, which is the limit" in limited.stderr
+        script = f"kill {server.pid}; sleep 20; echo never"
+        ended = lock("-b", url, "--lease", "1500ms", "job", "--", "sh", "-c", script)
+        assert (ended.returncode, ended.stdout) == (75, "")
+    gone = lock("-b", url, "-w", "200ms", "job", "--", "true")
+    assert gone.returncode == 69
+    assert "1 of 1 servers did not answer" in gone.stderr
+
+
+@pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT])
+def test_a_signal_goes_to_the_command_and_the_lock_is_held_until_it_ends(
+    signum: signal.Signals, urls: dict[str, str]
+) -> None:
+    """The command takes its time to clean up, and exits as it likes."""
+    name = f"signal-{signum}"
+    script = "trap 'echo cleaning; read line; exit 7' TERM INT; echo ready; while :; do sleep 0.05; done"
+    command = [FAULTLAB, "lock", "-b", urls["redis"], name, "--", "sh", "-c", script]
+    with (
+        subprocess.Popen(
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
+        ) as process,
+        locker(urls["redis"], LEASE_S, PATIENCE_S) as other,
+    ):
+        assert process.stdin is not None
+        assert process.stdout is not None
+        assert process.stdout.readline() == "ready\n"
+        process.send_signal(signum)
+        assert process.stdout.readline() == "cleaning\n"
+        with pytest.raises(Busy):
+            other.acquire(name, LEASE_S, 0.0)
+        process.stdin.close()
+        assert process.wait(PATIENCE_S) == 7
+        other.release(other.acquire(name, LEASE_S, 0.0))
+
+
+def test_the_lock_of_etcd3_waits_expires_and_reports_its_loss(urls: dict[str, str]) -> None:
+    """In a process of its own, because etcd3 needs protobuf's pure-Python implementation."""
+    program = """
+import sys, time, pytest
+from faultlab.locks import Busy, Lost, locker
+with locker(sys.argv[1], 2.0) as one, locker(sys.argv[1], 2.0) as other:
+    first = one.extend(one.acquire("x", 2.0, 0.0), 2.0)
+    assert first.token is None
+    pytest.raises(Busy, other.acquire, "x", 2.0, 0.0)
+    second = other.acquire("x", 2.0, 10.0)
+    assert first.valid_until <= time.monotonic() < second.valid_until
+    pytest.raises(Lost, one.extend, first, 2.0)
+    pytest.raises(Lost, one.release, first)
+    other.release(second)
+"""
+    subprocess.run([sys.executable, "-c", program, f"{urls['etcd']}?client=etcd3"], check=True, timeout=60)

@@ -1,0 +1,282 @@
+"""The Raft lock against the store's own state machine, with every order in which requests may come."""
+
+import random
+import threading
+from collections.abc import Callable
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+import faultlab.locks.raft as module
+from faultlab.locks import Busy, Hold, Lost, Unsure
+from faultlab.locks.raft import RaftLock
+from faultlab.runtime.resp.handler import Kind
+from faultlab.systems.raft.core.messages import Entry
+from faultlab.systems.raft.kv.commands import COMMANDS, prepare, prepare_transaction, stamp
+from faultlab.systems.raft.kv.store import KeyValueStore
+from faultlab.systems.raft.node import lock_waiters
+
+LEASE_S = 1.0
+CLOCKS_S = 0.002
+"""The log has whole milliseconds."""
+
+
+class Task:
+    """Somebody who does one thing after the other, in a thread that runs when it is told to."""
+
+    def __init__(self, work: Callable[[], None], wake_at: float) -> None:
+        self.work, self.wake_at = work, wake_at
+        self.go = threading.Semaphore(0)
+        self.error: BaseException | None = None
+
+
+class World:
+    """A store, its log and one clock for all; `seed` decides who is next."""
+
+    def __init__(self, seed: int, delays_s: tuple[float, ...] = (0.0, 0.0, 0.001)) -> None:
+        """`delays_s`: of a request on its way."""
+        self.random, self._delays_s = random.Random(seed), delays_s
+        self.now = 1000.0
+        self.store = KeyValueStore()
+        self.waiters = lock_waiters.LockWaiters(
+            self.store, SimpleNamespace(time=self.monotonic, call_soon=lambda call, *args: call(*args))
+        )
+        self._tasks: list[Task] = []
+        self._back = threading.Semaphore(0)
+        self._running: Task
+
+    def monotonic(self) -> float:
+        return self.now
+
+    def sleep(self, time_s: float) -> None:
+        task = self._running
+        task.wake_at = self.now + time_s
+        self._back.release()
+        task.go.acquire()
+
+    def begin(self, work: Callable[[], None], after_s: float = 0.0) -> None:
+        task = Task(work, self.now + after_s)
+
+        def run() -> None:
+            task.go.acquire()
+            try:
+                task.work()
+            except BaseException as error:
+                task.error = error
+            self._tasks.remove(task)
+            self._back.release()
+
+        self._tasks.append(task)
+        threading.Thread(target=run, daemon=True).start()
+
+    def run(self) -> None:
+        while self._tasks:
+            self.now = max(self.now, min(task.wake_at for task in self._tasks))
+            self._running = task = self.random.choice(
+                [each for each in self._tasks if each.wake_at <= self.now]
+            )
+            task.go.release()
+            self._back.acquire()
+            if task.error is not None:
+                raise task.error
+
+    def carry_out(self, commands: tuple[tuple[Any, ...], ...]) -> list[Any]:
+        """As a member does; between two entries of the log others may have theirs."""
+        answers: list[Any] = []
+        queued: list[bytes] | None = None
+        for command in commands:
+            self.sleep(self.random.choice(self._delays_s))
+            args = [str(word).encode() for word in command]
+            if command[0] == "MULTI":
+                queued, answer = [], "+OK"
+            elif command[0] == "LOCKWAIT":
+                answer = self._block(args)
+            elif command[0] == "EXEC":
+                assert queued is not None
+                answer = self._write(prepare_transaction(COMMANDS["EXEC"], args, "", queued, []))
+                queued = None
+            else:
+                spec = COMMANDS[command[0]]
+                prepared = prepare(spec, args)
+                assert isinstance(prepared, bytes), prepared
+                if queued is not None:
+                    queued.append(prepared)
+                    answer = "+QUEUED"
+                elif spec.kind is Kind.WRITE:
+                    answer = self._write(prepared)
+                else:
+                    # What is due has gone before anybody reads.
+                    self._write(prepare(COMMANDS["SESSION"], [b"SESSION", b"OPEN", b"TTL", b"1"]))
+                    answer = self.store.read(prepared)
+            answers.append(text_of(answer))
+        return answers
+
+    def _block(self, args: list[bytes]) -> Any:
+        task, answers = self._running, []
+
+        def resolve(result: Any, *_origin: Any) -> None:
+            answers.append(result)
+            task.wake_at = self.now
+
+        self.waiters.add(lock_waiters.prepare(lock_waiters.LOCKWAIT, args), SimpleNamespace(resolve=resolve))
+        while not answers:
+            self.sleep(int(args[3]) / 1000)
+            self.waiters.expire(self.now)
+        return answers[0]
+
+    def _write(self, command: bytes | str) -> Any:
+        assert isinstance(command, bytes), command
+        result = self.store.apply(
+            Entry(self.store.applied_index + 1, 1, stamp(command, int(self.now * 1000)))
+        )
+        self.waiters.wake()
+        return result
+
+
+def text_of(answer: Any) -> Any:
+    if isinstance(answer, bytes):
+        return answer.decode()
+    assert not (isinstance(answer, str) and answer.startswith("-")), answer
+    return [text_of(each) for each in answer] if isinstance(answer, list | dict) else answer
+
+
+class Client(RaftLock):
+    """One whose requests and answers may be lost, or come late."""
+
+    def __init__(self, world: World, trouble: float, old_member: bool = False) -> None:
+        super().__init__([("nowhere", 1)], 1.0)
+        self._world, self._trouble, self._old_member = world, trouble, old_member
+
+    def _ask(self, *commands: tuple[Any, ...], blocks_s: float = 0.0) -> list[Any]:
+        world = self._world
+        if blocks_s and self._old_member:
+            raise module._CannotBlock
+        if world.random.random() < self._trouble:
+            if world.random.random() < 0.5:
+                after_s = world.random.choice([0.0, 0.1, 2 * LEASE_S])
+                world.begin(lambda: world.carry_out(commands) and None, after_s)
+            raise Unsure("no answer")
+        return world.carry_out(commands)
+
+
+@pytest.mark.parametrize("trouble", [0.0, 0.1])
+@pytest.mark.parametrize("seed", range(10))
+def test_one_holds_it_at_a_time_and_each_has_a_greater_index_as_its_token(
+    seed: int, trouble: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Whoever gives it back, dies with it, or comes back when its time is over."""
+    world = World(seed, (*[0.0] * 20, *[0.001] * 10, 0.05, 0.05, 1.2 * LEASE_S))
+    monkeypatch.setattr(module, "time", world)
+    holds: list[Hold] = []
+    inside: list[Hold] = []
+
+    def work() -> None:
+        client = Client(world, trouble, old_member=world.random.random() < 0.3)
+        for _ in range(4):
+            before = world.store.applied_index
+            try:
+                hold = client.acquire("x", LEASE_S, None)
+            except Unsure:
+                continue
+            assert not [each for each in inside if each.valid_until > world.now + CLOCKS_S], "two at once"
+            assert before < (hold.token or 0) <= world.store.applied_index
+            assert not holds or (holds[-1].token or 0) < (hold.token or 0)
+            holds.append(hold)
+            inside.append(hold)
+            world.sleep(world.random.choice([0.0, 0.0, 0.01, 0.3, 1.5 * LEASE_S]))
+            inside.remove(hold)
+            if world.random.random() < 0.2:
+                return  # it has died with the lock
+            try:
+                client.release(hold)
+            except (Lost, Unsure):
+                assert trouble or world.now >= hold.valid_until
+
+    for _ in range(5):
+        world.begin(work)
+    world.run()
+    assert len(holds) >= 5
+
+
+def test_who_waits_has_the_lock_in_the_order_in_which_it_came(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Also where some of them died while they waited, and soon after their time is over."""
+    world = World(1)
+    monkeypatch.setattr(module, "time", world)
+    order: list[int] = []
+
+    def work(number: int) -> None:
+        client = Client(world, 0.0)
+        hold = client.acquire("x", LEASE_S, None)
+        order.append(number)
+        world.sleep(0.02)
+        client.release(hold)
+
+    def die() -> None:
+        """With a place in the queue."""
+        Client(world, 0.0)._claim(module._Place("x", LEASE_S), [])
+
+    for number in range(30):
+        world.begin(die if 10 <= number < 20 else lambda number=number: work(number), 0.015 * number)
+    began = world.now
+    world.run()
+    assert order == [*range(10), *range(20, 30)]
+    assert world.now - began < 3 * LEASE_S, "each of the dead was waited for by itself"
+    assert len(world.store) == 0, "something is left of the queue"
+
+
+def test_a_holder_that_died_does_not_block_those_who_do_not_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World(1)
+    monkeypatch.setattr(module, "time", world)
+
+    def work() -> None:
+        Client(world, 0.0).acquire("x", LEASE_S, 0.0)
+        with pytest.raises(Busy):
+            Client(world, 0.0).acquire("x", LEASE_S, 0.0)
+        world.sleep(2 * LEASE_S)
+        Client(world, 0.0).acquire("x", LEASE_S, 0.0)
+
+    world.begin(work)
+    world.run()
+
+
+def test_a_release_wakes_only_the_next_client(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World(1, (0.0,))
+    monkeypatch.setattr(module, "time", world)
+    clients = [Client(world, 0.0) for _ in range(20)]
+
+    def work(client: Client) -> None:
+        hold = client.acquire("x", LEASE_S, None)
+        assert hold.valid_until - world.now >= 0.8 * LEASE_S
+        world.sleep(0.015)
+        client.release(hold)
+
+    for client in clients:
+        world.begin(lambda client=client: work(client))
+    began = world.now
+    world.run()
+    assert sorted(client.looks for client in clients) == [1] + [2] * 19
+    assert world.now - began == pytest.approx(20 * 0.015), "the lock was idle between two holders"
+
+
+def test_more_expired_entries_than_a_member_examines_are_removed(monkeypatch: pytest.MonkeyPatch) -> None:
+    world = World(1, (0.0,))
+    monkeypatch.setattr(module, "time", world)
+
+    def work() -> None:
+        client = Client(world, 0.0)
+        for _ in range(2 * lock_waiters.MAX_EXPIRED + 1):
+            client._claim(module._Place("x", LEASE_S), [])
+        client.release(client.acquire("x", LEASE_S, 10 * LEASE_S))
+
+    world.begin(work)
+    began = world.now
+    world.run()
+    assert world.now - began < 2 * LEASE_S
+    assert len(world.store) == 0
+
+
+@pytest.mark.parametrize("timeout", [b"0", b"-1", b"soon", b"10001"])
+def test_lockwait_refuses_a_timeout_out_of_range(timeout: bytes) -> None:
+    refusal = lock_waiters.prepare(lock_waiters.LOCKWAIT, [b"LOCKWAIT", b"x", b"a", timeout])
+    assert refusal == "-ERR LOCKWAIT waits for 1 to 10000 milliseconds"

@@ -1,0 +1,100 @@
+"""What a client does when it cannot keep its lock, and when it takes too long itself."""
+
+import functools
+import threading
+import time
+from typing import Any
+
+import msgspec
+import pytest
+
+from faultlab.contract.locks import LOST, LockersConfig
+from faultlab.history.events import Event
+from faultlab.history.operations import Operation, pair_events
+from faultlab.locks import Hold, Unsure
+from faultlab.systems.locks.clients import client
+from faultlab.systems.locks.clients.client import Client
+from faultlab.systems.locks.clients.record import Recorder
+
+LEASE_S = 2.4
+"""Half of it outlasts a stall of the machine."""
+
+
+class Lock:
+    """Given once; extended as long as `answers` says so."""
+
+    looks = 1
+
+    def __init__(self, stopping: threading.Event, *, answers: bool) -> None:
+        self.stopping, self.answers = stopping, answers
+        self.until = 0.0
+
+    def acquire(self, name: str, lease_s: float, _wait_s: float | None) -> Hold:
+        self.until = time.monotonic() + lease_s
+        return Hold(name, "secret", self.until)
+
+    def extend(self, hold: Hold, lease_s: float) -> Hold:
+        if not self.answers:
+            raise Unsure("no answer")
+        self.until = time.monotonic() + lease_s
+        return hold._replace(valid_until=self.until)
+
+    def release(self, _hold: Hold) -> None:
+        self.stopping.set()
+
+    def __enter__(self) -> "Lock":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        pass
+
+
+class Guard:
+    """Answers at once, but for a write, which waits for `writable`."""
+
+    def __init__(self, writable: threading.Event, _timeout_s: float) -> None:
+        self.writable = writable
+
+    def ask(self, command: str, *_: Any) -> list[Any]:
+        if command == "WRITE":
+            assert self.writable.wait(30)
+        return [{"CLOCK": 1, "WRITE": [1, 1], "CONTENTS": b"{}"}.get(command, b"OK")]
+
+    def close(self) -> None:
+        pass
+
+
+@pytest.mark.parametrize(("answers", "work_s", "notice"), [(False, 30.0, 0.5), (True, 0.1, 0.05)])
+def test_a_client_hears_before_the_end_that_it_loses_its_lock_and_keeps_none_for_ever(
+    monkeypatch: pytest.MonkeyPatch, answers: bool, work_s: float, notice: float
+) -> None:
+    """One that gets no answer, and one that hangs in its write."""
+    monkeypatch.setattr(client, "NOTICE", notice)
+    stopping = threading.Event()
+    lock = Lock(stopping, answers=answers)
+    config = LockersConfig(
+        "pod", "x", "", "", clients=1, lease_ms=int(LEASE_S * 1000), work_ms=int(work_s * 1000)
+    )
+    recorder = Recorder("x", "pod", time.monotonic_ns())
+    writable, begin = threading.Event(), recorder.begin
+
+    def begin_and_free_the_write(number: int, f: str, *args: Any, **options: Any) -> Any:
+        attempt = begin(number, f, *args, **options)
+        if f == LOST or not answers:
+            writable.set()
+        return attempt
+
+    monkeypatch.setattr(recorder, "begin", begin_and_free_the_write)
+    guard: Any = functools.partial(Guard, writable)
+    Client(0, config, lambda: lock, guard, recorder, stopping).run()  # type: ignore[arg-type,return-value]
+    events: list[Event] = [msgspec.json.decode(line, type=Event) for line in recorder.history()]
+    by_name: dict[str, Operation] = {op.f: op for op in pair_events(events)}
+    lost_s = by_name["lost"].start / 1e9
+    lease_ends_s = lock.until - recorder.start_ns / 1e9
+    assert lost_s < lease_ends_s
+    if answers:
+        wrote = by_name["guarded"]
+        assert wrote.end is not None
+        assert by_name["enter"].start / 1e9 + work_s + LEASE_S < lost_s < wrote.end / 1e9
+    else:
+        assert by_name["release"].start / 1e9 < lease_ends_s

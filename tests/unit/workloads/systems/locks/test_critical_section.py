@@ -1,0 +1,150 @@
+"""The guard sees two holders at once, and the write of one that should have stopped."""
+
+from random import Random
+
+import msgspec
+import pytest
+
+from faultlab.contract.locks import Contents, Kept, LockCounts
+from faultlab.runtime.hosted.protocol import Answer, Place, Request
+from faultlab.systems.locks.critical_section import protocol
+from faultlab.systems.locks.critical_section.protocol import Guard, Nothing
+
+
+class Section:
+    """A guard with one client, and a clock that stands still until it is moved."""
+
+    def __init__(self) -> None:
+        self.now = 100.0
+        self.guard = Guard(
+            Place("demo-guard", {"guard": ("demo-guard",)}, Random(1)), Nothing(), lambda: self.now
+        )
+        self.events: list[str] = []
+
+    def ask(self, command: str, *args: str) -> object:
+        self.guard.step(Request("client 1", "demo-guard", command, tuple(each.encode() for each in args)))
+        ready = self.guard.ready()
+        self.events += [event.type for event in ready.events]
+        (answer,) = ready.messages
+        assert isinstance(answer, Answer)
+        return answer.result
+
+    def until_ms(self, lease_s: float) -> int:
+        now_ms = self.ask("CLOCK")
+        assert isinstance(now_ms, int)
+        return now_ms + round(lease_s * 1000)
+
+    def enter(self, lock: str, name: str, token: str = "") -> None:
+        """With a lease of a second."""
+        assert self.ask("ENTER", lock, name, token, str(self.until_ms(1.0))) == "+OK"
+
+    def counts(self, lock: str) -> LockCounts:
+        raw = self.ask("COUNTS")
+        assert isinstance(raw, bytes)
+        return msgspec.json.decode(raw, type=dict[str, LockCounts])[lock]
+
+
+def test_holders_one_after_the_other_are_no_violation() -> None:
+    section = Section()
+    for number in range(3):
+        section.enter("redis", f"hold-{number}")
+        assert section.ask("WRITE", "redis", f"hold-{number}", "x") == [1, 1]
+        section.ask("LEAVE", "redis", f"hold-{number}")
+    assert section.events == []
+    assert section.counts("redis") == LockCounts(holds=3)
+
+
+def test_two_inside_at_once_overlap_unless_the_lease_of_one_is_over() -> None:
+    section = Section()
+    section.enter("redlock", "a")
+    section.now += 1.5
+    section.enter("redlock", "b")
+    assert section.counts("redlock").overlaps == 0
+    section.now += 0.5
+    section.enter("redlock", "c")
+    assert section.counts("redlock").overlaps == 1
+    assert section.guard.numbers["lock_overlaps"][2] == {"redlock": 1}
+    assert section.events == ["Overlap", "Evidence"]
+
+
+def test_an_extended_hold_lasts_and_one_that_comes_after_its_own_lease_meets_nobody() -> None:
+    section = Section()
+    section.enter("x", "long")
+    section.ask("EXTEND", "x", "long", str(section.until_ms(3.0)))
+    section.now += 2
+    section.ask("ENTER", "x", "late", "", str(section.until_ms(-0.1)))
+    assert section.counts("x").overlaps == 0
+    section.enter("x", "next")
+    assert section.counts("x").overlaps == 1
+
+
+def test_each_register_keeps_who_wrote_and_in_which_order_the_last_ones(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(protocol, "MAX_LEDGER", 2)
+    section = Section()
+    for name, token in (("first", "7"), ("paused", "8"), ("next", "9")):
+        section.enter("x", name, token)
+    for name in ("first", "next", "paused"):
+        section.ask("WRITE", "x", name, name)
+    raw = section.ask("CONTENTS", "x")
+    assert isinstance(raw, bytes)
+    contents = msgspec.json.decode(raw, type=Contents)
+    assert contents == Contents(Kept("paused", 3, ("next", "paused")), Kept("next", 1, ("next",)))
+
+
+@pytest.mark.parametrize(("tokens", "fenced"), [(("", ""), 1), (("7", "9"), 0)])
+def test_a_stale_write_is_refused_by_its_token_alone(tokens: tuple[str, str], fenced: int) -> None:
+    section = Section()
+    section.enter("x", "paused", tokens[0])
+    section.now += 2
+    section.enter("x", "next", tokens[1])
+    assert section.ask("WRITE", "x", "paused", "late") == [1, fenced]
+    assert section.ask("WRITE", "x", "next", "good") == [1, 1]
+    counts = section.counts("x")
+    assert (counts.stale_accepted, counts.stale_refused) == (1, 1 - fenced)
+    assert section.events == ["StaleWrite", "Evidence"]
+
+
+def test_a_lock_is_unavailable_while_nobody_gets_it_even_if_it_is_held() -> None:
+    section = Section()
+
+    def available() -> float:
+        section.guard.tick()
+        percent = section.guard.shows["x"]["availablePercent"]
+        assert isinstance(percent, float)
+        return percent
+
+    section.ask("ENTER", "x", "long", "", str(section.until_ms(9.0)))
+    section.now += 5
+    assert available() == 0
+    section.ask("LEAVE", "x", "long")
+    for number in range(10):
+        section.enter("x", f"short-{number}")
+        section.now += 0.5
+        section.ask("LEAVE", "x", f"short-{number}")
+    assert available() == 50
+
+
+@pytest.mark.parametrize("leaves", ["a", "b", None])
+def test_an_overlap_ends_when_either_holder_leaves_or_its_lease_runs_out(leaves: str | None) -> None:
+    section = Section()
+    section.enter("x", "a")
+    section.now += 0.5
+    section.enter("x", "b")
+    section.guard.tick()
+    assert not section.guard.ready().events
+    if leaves:
+        section.ask("LEAVE", "x", leaves)
+    else:
+        section.now += 0.5
+    section.guard.tick()
+    section.ask("CLOCK")
+    assert section.events == ["Overlap", "Evidence", "OverlapEnded"]
+    assert list(section.guard.shows["x"]["holders"]) == ["a" if leaves == "b" else "b"]
+
+
+def test_what_is_no_command_harms_nobody() -> None:
+    section = Section()
+    assert str(section.ask("ENTER", "x", "a", "seven", "1000")).startswith("-ERR")
+    assert section.ask("ENTER", "x", "a", "7", "1000") == "+OK"

@@ -1,0 +1,112 @@
+"""Clients of a lock as a process: what they do, what they record, and how they end."""
+
+import json
+import signal
+import sys
+import time
+import urllib.request
+from pathlib import Path
+
+import msgspec
+
+from faultlab.contract.group import GroupConfig, GroupMember
+from faultlab.contract.locks import LockersConfig
+from faultlab.history.events import Event
+from faultlab.history.operations import pair_events
+from faultlab.locks.servers import Servers
+
+from tests.unit.workloads.locks.servers import free_port, redis, started
+
+BIN = Path(sys.executable).parent
+
+
+def asked(port: int, path: str, method: str = "GET") -> bytes:
+    request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", method=method)
+    with urllib.request.urlopen(request, timeout=30) as answer:
+        body: bytes = answer.read()
+        return body
+
+
+def holders(page: int) -> set[int]:
+    events = map(json.loads, asked(page, "/faultlab/history").splitlines())
+    return {event["process"] for event in events if (event["f"], event["type"]) == ("release", "ok")}
+
+
+def test_clients_share_a_lock_and_write_down_every_hold(tmp_path: Path) -> None:
+    store, client, peer, admin, own, page = (free_port() for _ in range(6))
+    member = GroupMember("guard-0", "127.0.0.1", client, peer, admin, role="guard")
+    (tmp_path / "guard.json").write_bytes(
+        msgspec.json.encode(GroupConfig("locks", (member,), str(tmp_path / "guard")))
+    )
+    lockers = LockersConfig(
+        "redis-clients", "redis", f"redis://127.0.0.1:{store}", f"127.0.0.1:{client}",
+        clients=3, lease_ms=30_000, work_ms=5,
+    )  # fmt: skip
+    (tmp_path / "lockers.json").write_bytes(msgspec.json.encode(lockers))
+    node = [str(BIN / "faultlab-node")]
+    guard = [
+        *node,
+        "guard",
+        "--config",
+        f"{tmp_path}/guard.json",
+        "--member",
+        "guard-0",
+        "--listen",
+        "127.0.0.1",
+    ]
+    command = [*node, "lockers", "--config", f"{tmp_path}/lockers.json", "--listen", "127.0.0.1"]
+    with redis(store, tmp_path), started(guard, client):
+        with started([*command, "--admin-port", str(own), "--port", str(page)], page) as process:
+            deadline = time.monotonic() + 60
+            # Redis has no queue, so one client may lose every race for a while.
+            while len(holders(page)) < 3 or json.loads(asked(own, "/status"))["holds"] < 20:
+                assert time.monotonic() < deadline
+                time.sleep(0.05)
+            asked(page, "/faultlab/finish", "POST")
+            while json.loads(asked(page, "/faultlab/status"))["phase"] != "finished":
+                assert time.monotonic() < deadline
+                time.sleep(0.05)
+            history = [
+                msgspec.json.decode(line, type=Event)
+                for line in asked(page, "/faultlab/history").splitlines()
+            ]
+            process.send_signal(signal.SIGTERM)
+            assert process.wait(30) == 0
+        with Servers([("127.0.0.1", client)], 5.0) as guarded:
+            counts = json.loads(guarded.ask("COUNTS")[0])["redis"]
+    holds = [event for event in history if event.f == "release" and event.type == "ok"]
+    (kept,) = [event.value for event in history if event.f == "contents" and event.type == "ok"]
+    written = [event.value[0] for event in history if event.f == "guarded" and event.type == "ok"]
+    assert kept["open"] == kept["fenced"]
+    assert kept["open"] == {"value": written[-1], "writes": len(written), "ledger": written[-500:]}
+    assert len(holds) >= 20
+    assert len({event.process for event in holds}) == 3
+    inside = 0
+    for event in history:
+        inside += (event.f, event.type) == ("acquire", "ok")
+        inside -= (event.f, event.type) == ("release", "invoke")
+        assert inside in (0, 1)
+    assert [event.time for event in history] == sorted(event.time for event in history)
+    waits = [op for op in pair_events(history) if op.f == "wait"]
+    assert waits, "two of three always wait"
+    # Redis has no queue: who waits asks again every 10 to 100 ms.
+    assert all(1 <= op.result <= (op.end - op.start) / 10e6 for op in waits)
+    assert (counts["holds"], counts["overlaps"], counts["staleAccepted"]) == (len(holds), 0, 0)
+
+
+def test_clients_that_wait_for_their_turn_are_ready_and_leave_the_lock_alone(tmp_path: Path) -> None:
+    store, own, page = (free_port() for _ in range(3))
+    turn = int(time.time() // 60 + 10) % 1000  # in ten minutes
+    lockers = LockersConfig(
+        "redis-clients", "redis", f"redis://127.0.0.1:{store}", "127.0.0.1:1",
+        clients=3, steps=(3,), step_ms=60_000, turn=turn, locks=1000,
+    )  # fmt: skip
+    (tmp_path / "lockers.json").write_bytes(msgspec.json.encode(lockers))
+    command = [str(BIN / "faultlab-node"), "lockers", "--config", f"{tmp_path}/lockers.json"]
+    ports = ["--listen", "127.0.0.1", "--admin-port", str(own), "--port", str(page)]
+    with redis(store, tmp_path), started([*command, *ports], page):
+        deadline = time.monotonic() + 20
+        while json.loads(asked(page, "/faultlab/status")).get("runningSinceMonotonicNs") is None:
+            assert time.monotonic() < deadline
+            time.sleep(0.05)
+        assert asked(page, "/faultlab/history") == b""

@@ -1,0 +1,70 @@
+"""The keeper's side of a real PostgreSQL server under `server.sh`."""
+
+import asyncio
+import contextlib
+import os
+import subprocess
+import tempfile
+from collections.abc import Callable, Iterator
+from importlib.resources import files
+from pathlib import Path
+
+import psycopg
+import pytest
+
+from faultlab.contract.member import PeerAddress
+from faultlab.contract.postgres import KeeperSettings, Progress
+from faultlab.systems.postgres.messages import Create, Epoch, Promote, Server
+from faultlab.systems.postgres.server import LocalServer
+from faultlab_operator.systems.postgres.plan import server_settings
+from faultlab_operator.systems.postgres.resource import SERVER_IMAGE, ReplicatedStoreSpec
+
+from tests.support.programs import executable
+
+
+@pytest.fixture
+def server() -> Iterator[LocalServer]:
+    with tempfile.TemporaryDirectory() as folder:  # The path of a socket must be short.
+        Path(folder, "key").write_text("secret")
+        path = f"{Path(executable(SERVER_IMAGE)).parent}:{os.environ['PATH']}"
+        as_user = ["unshare", "--user", "--map-user=nobody"] if os.geteuid() == 0 else []
+        script = files("faultlab_operator.systems.postgres") / "server.sh"
+        smallest = ReplicatedStoreSpec(replicas=2, replication="sync", max_connections=10)
+        settings = server_settings(smallest, "demo") | {"listen_addresses": "", "fsync": "off"}
+        process = subprocess.Popen(
+            [*as_user, "bash", str(script), *(f"--{name}={value}" for name, value in settings.items())],
+            env={"PATH": path, "VOLUME": folder, "RUN_DIR": folder, "PASSWORD_FILE": f"{folder}/key"},
+        )
+        member = PeerAddress("a", "127.0.0.1")
+        yield LocalServer(member, [member], Path(folder), KeeperSettings(run_dir=folder))
+        process.terminate()
+        assert process.wait(30) == 0
+
+
+async def once(server: LocalServer, condition: Callable[[Server], bool]) -> Server:
+    async with asyncio.timeout(60):
+        while True:
+            with contextlib.suppress(psycopg.OperationalError):
+                if (seen := await server.observe()) and condition(seen):
+                    return seen
+            await asyncio.sleep(0.02)
+
+
+async def test_a_primary_whose_keeper_falls_silent_restarts_as_a_standby(server: LocalServer) -> None:
+    assert server.empty
+    await server.perform(Create())
+    fresh = await once(server, lambda seen: seen.settled)
+    assert (server.empty, fresh.primary, server.version[:2]) == (False, False, "18")
+    server.grant(60)
+    await server.perform(Promote((Epoch(1, "a", fresh.lsn),)))
+    leading = await once(server, lambda seen: seen.primary)
+    assert server.progress(leading) == Progress(0, "1/a", None, 0)
+    await server._execute("SET synchronous_commit = local")
+    for statement in ("CREATE TABLE t (n int)", "INSERT INTO t VALUES (1), (2)", "TABLE t"):
+        await server._execute(statement)
+    server.grant(0.2)
+    after = await once(server, lambda seen: seen.settled)
+    assert not after.primary
+    assert server.progress(after) == Progress(2, "1/a")
+    assert after.position >= leading.position > (1, fresh.lsn)
+    await server.close()

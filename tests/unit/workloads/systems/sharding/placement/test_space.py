@@ -1,0 +1,77 @@
+"""Places, pieces of their order, and what passes from one shard to another."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from redis.crc import key_slot
+
+from faultlab.systems.sharding.placement.intervals import Interval, difference, holds, intersection, union
+from faultlab.systems.sharding.placement.regions import joined, passages, passed
+from faultlab.systems.sharding.placement.shard_map import Region, ShardMap
+from faultlab.systems.sharding.placement.space import PLACES, SLOTS, Space
+
+from tests.support.budget import budget
+from tests.unit.workloads.systems.sharding.placement.samples import KEYS
+
+PLACE = st.binary(max_size=2)
+"""Few enough to meet each other's ends."""
+PIECES = st.lists(st.builds(Interval, PLACE, st.none() | PLACE), max_size=5).map(union)
+REGIONS = st.dictionaries(PLACE, st.integers(1, 4), max_size=8).map(
+    lambda owners: joined([Region(start, shard) for start, shard in sorted(({b"": 1} | owners).items())])
+)
+
+
+@budget(200)
+@given(KEYS)
+def test_slots_are_those_of_redis_cluster(key):
+    assert Space().slot(key) == key_slot(key)
+    assert Space().slot(b"{" + key + b"}:profile") == key_slot(b"{" + key + b"}:profile")
+
+
+@pytest.mark.parametrize("name", ["crc16", "crc32", "blake2b"])
+def test_every_hash_uses_all_slots(name):
+    slots = {Space("slots", name).slot(b"%d" % number) for number in range(SLOTS)}
+    assert max(slots) > SLOTS * 0.99
+    assert len(slots) > SLOTS * 0.6  # chance leaves out one in e
+
+
+@budget(200)
+@given(PIECES, PIECES, PLACE)
+def test_pieces_are_sets_of_places(one, other, place):
+    here, there = holds(one, place), holds(other, place)
+    assert holds(union(one, other), place) == (here or there)
+    assert holds(intersection(one, other), place) == (here and there)
+    assert holds(difference(one, other), place) == (here and not there)
+    assert union(difference(one, other), intersection(one, other)) == one
+
+
+def owner(regions, place):
+    return [region.shard for region in regions if region.start <= place][-1]
+
+
+@budget(200)
+@given(REGIONS, PIECES, PLACE)
+def test_places_pass_and_no_others(regions, places, place):
+    after = passed(regions, places, 9)
+    assert owner(after, place) == (9 if holds(places, place) else owner(regions, place))
+    assert after == joined(after)
+
+
+@budget(200)
+@given(REGIONS, REGIONS)
+def test_what_passes_is_what_makes_the_difference(old, new):
+    reached = old
+    for _, target, places in passages(old, new):
+        reached = passed(reached, places, target)
+    assert reached == new
+    assert passages(new, new) == ()
+
+
+@budget(50)
+@given(REGIONS)
+def test_the_owner_of_each_slot_is_the_one_of_its_place(regions):
+    store = ShardMap(1, Space(), regions, {}, {})
+    slots = range(0, SLOTS, 99)
+    owners = store.slot_owners()
+    assert len(owners) == SLOTS
+    assert [owners[slot] for slot in slots] == [owner(regions, PLACES[slot]) for slot in slots]

@@ -1,0 +1,83 @@
+"""A sharded store in the simulator: one owner for each place, no write lost or doubled, no move hangs."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+from msgspec.structs import replace
+
+from faultlab.sim.action import Action
+from faultlab.sim.case import DIAGRAM_FILE, TRACE_FILE, invariant_of, write_case
+from faultlab.sim.loop import MS
+from faultlab.systems.sharding.simulation.case import case_of, run_seed
+from faultlab.systems.sharding.store.rules import RULES
+
+NEEDS = {
+    "finishBeforeClose": (),
+    "serveAnything": (),
+    "reopenUnasked": ("crashAt", "after finish", "target"),
+    "partsWithoutNumbers": ("lateAt", "before close", "source"),
+}
+"""What has to happen to a move until the missing guard shows; nothing where any move shows it."""
+MOST_SEEDS = 20
+
+
+def moves_with(fault, seed, rule):
+    """A seed with one move after another, each met by that fault, while much is written and little copied."""
+    drawn = case_of(seed, rule)
+    clients = replace(drawn.options.clients, keys=3, reads=0.2, count=6)
+    options = replace(
+        drawn.options, few_changes=0, part_keys=1, copy_bytes_per_s=500, chaos_ns=4000 * MS, clients=clients
+    )
+    plan = []
+    for number in range(8):
+        at_ns = (800 + 300 * number) * MS
+        if fault:
+            kind, step, role = fault
+            plan.append(Action(id=0, at_ns=at_ns - 1, kind=kind, detail=step, target=role, amount=300))
+        what = ("split", "merge")[number % 2]
+        plan.append(Action(id=0, at_ns=at_ns, kind="order", detail=what, pick=100 * seed + number))
+    return replace(drawn, options=options, plan=tuple(replace(a, id=at) for at, a in enumerate(plan)))
+
+
+@pytest.mark.parametrize("seed", range(1, 7))
+def test_no_invariant_is_broken_while_places_move_and_everything_goes_wrong(seed):
+    outcome = run_seed(seed)
+
+    assert outcome.ok, outcome.violation
+    assert outcome.operations > 50
+
+
+@pytest.mark.parametrize("rule", RULES)
+def test_without_any_of_its_guards_an_invariant_is_soon_broken(rule):
+    for seed in range(1, MOST_SEEDS + 1):
+        case = moves_with(NEEDS[rule], seed, rule)
+        outcome = case.run()
+        if not outcome.ok:
+            break
+
+    assert invariant_of(outcome.violation or "") in {"one owner", "linearizability", "exactly once"}
+    assert replace(case, rule=None).run().ok, "with the guard the same run is well"
+
+
+def test_what_happened_can_be_read(tmp_path):
+    outcome = write_case(tmp_path, case_of(1, "finishBeforeClose"))
+
+    text = (tmp_path / TRACE_FILE).read_text()
+    assert f"VIOLATION {outcome.violation}" in text
+    assert ": finish [" in text
+    assert '"leader"' in (tmp_path / DIAGRAM_FILE).read_text()
+
+
+def test_a_run_follows_from_its_seed_in_every_process():
+    program = "from faultlab.systems.sharding.simulation.case import run_seed\nprint(run_seed(3).hash)"
+    done = subprocess.run(
+        [sys.executable, "-c", program],
+        env={**os.environ, "PYTHONHASHSEED": "31337"},
+        capture_output=True,
+        text=True,
+        check=True,
+        timeout=60,
+    )
+    assert done.stdout.strip() == run_seed(3).hash

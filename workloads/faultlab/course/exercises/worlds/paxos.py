@@ -1,0 +1,181 @@
+"""Two proposers compete for the acceptors. Each of their messages may arrive, come late, or be lost."""
+
+from collections import defaultdict
+from collections.abc import Callable
+from random import Random
+from typing import ClassVar, Final
+
+from faultlab.course.run import Member
+from faultlab.runtime.hosted.protocol import Answer, Message, Ready
+from faultlab.systems.paxos.protocol import Accept, Accepted, Ask, Ballot, Prepare, Promise
+from faultlab.systems.paxos.system import SYSTEM
+
+from .hosted import Hosted
+from .world import Disaster, Invariant, Move
+
+_VALUES: Final = {"P1": "red", "P2": "blue"}
+_MAX_PATIENCE_TICKS: Final = 20
+_CALM_BALLOTS: Final = 2
+"""The first may be refused, which tells the proposer how high to go."""
+_AGREEMENT: Final = Invariant("agreement", "Once a value is chosen, no other ever is.")
+_VALIDITY: Final = Invariant("validity", "Only a value that somebody proposed can be chosen.")
+_LIVENESS: Final = Invariant(
+    "liveness", "A proposer without a rival, whose messages arrive, gets a value chosen."
+)
+
+
+class ThreeAcceptors(Hosted):
+    """A value is chosen when a majority has accepted it in one ballot, whether anybody knows or not."""
+
+    seeds = 150
+    opening = (
+        "P1 wants red to be chosen, and P2 wants blue. A message that you do not see arrive is late or lost."
+    )
+    acceptors: ClassVar[tuple[str, ...]] = ("A1", "A2", "A3")
+
+    def __init__(self, forget: Callable[[], None]) -> None:
+        super().__init__(
+            forget, SYSTEM, {"proposer": tuple(_VALUES), "acceptor": self.acceptors, "learner": ()}, {}
+        )
+        self._majority = len(self.acceptors) // 2 + 1
+        self._accepted: dict[Ballot, set[str]] = defaultdict(set)
+        self._chosen: bytes | None = None
+        self._unanswered: set[str] = set()
+
+    @classmethod
+    def schedule(cls, rng: Random) -> list[Move]:
+        majority = len(cls.acceptors) // 2 + 1
+        moves: list[Move] = []
+        late: list[Move] = []
+        reached: list[str] = []
+        proposer = rng.choice(("P1", "P1", "P2"))
+        for turn in range(rng.choice((3, 3, 4))):
+            asked = rng.sample(cls.acceptors, len(cls.acceptors))
+            if rng.random() < 0.6:
+                # As few as possible of those that know the previous ballot's value.
+                asked.sort(key=reached.__contains__)
+            reached = rng.sample(asked[:majority], majority)
+            moves += [Move("begin", proposer), *(Move("prepare", proposer, each) for each in reached)]
+            if rng.random() < (0.6 if turn == 0 else 0.1):
+                reached.pop()  # Too few accept, so that the acceptors come to differ.
+            accepts = [Move("accept", proposer, each) for each in reached]
+            if not late and rng.random() < 0.25:
+                late = accepts  # They come only when the rival has prepared the next ballot.
+            else:
+                moves += rng.choice((late + accepts, accepts + late))
+                late = []
+            proposer = "P2" if proposer == "P1" else "P1"
+        moves += late
+        if rng.random() < 0.2:
+            moves = _overlapped(moves, rng)
+        return moves
+
+    def play(self, move: Move) -> None:
+        if move.kind == "begin":
+            self._begin(move.member)
+            return
+        kind = Prepare if move.kind == "prepare" else Accept
+        if waiting := [each for each in self.waiting(move.member, move.other) if isinstance(each, kind)]:
+            self.exchange(waiting[-1])
+
+    def finish(self) -> None:
+        self.in_flight.clear()
+        for _ in range(_CALM_BALLOTS):
+            self._begin("P1")
+            self.deliver_all()
+            if self._chosen is not None and "P1" not in self._unanswered:
+                return
+        raise Disaster(
+            _LIVENESS, "P1 has tried twice, with no rival and no message lost, and got nowhere.", "P1"
+        )
+
+    def send(self, message: Message) -> None:
+        # Only a ballot's own proposer hears how it goes. The copies for its rival are lost.
+        for_rival = isinstance(message, Accepted) and message.to != message.ballot[1]
+        if not for_rival and not isinstance(message, Ask):
+            super().send(message)
+
+    def observe(self, name: str, ready: Ready) -> None:
+        del name
+        for message in ready.messages:
+            if isinstance(message, Accepted) and message.to == message.ballot[1]:
+                voters = self._accepted[message.ballot]
+                voters.add(message.sender)
+                if len(voters) == self._majority:
+                    self._choose(message.value, voters)
+
+    def answered(self, answer: Answer) -> None:
+        self._unanswered.discard(answer.sender)
+        if answer.result is None:
+            what = f"{answer.sender} has a majority's promises and a value of its own, but proposes nothing."
+            self.violated(_LIVENESS, what, answer.sender)
+
+    def label(self, message: Message) -> str:
+        match message:
+            case Prepare(ballot=ballot):
+                return f"prepare {_ballot(ballot)}"
+            case Promise(value=None):
+                return "promise"
+            case Promise(accepted=accepted, value=bytes(value)):
+                return f"promise, has {_text(value)} from {_ballot(accepted)}"
+            case Accept(ballot=ballot, value=value):
+                return f"accept {_text(value)} in {_ballot(ballot)}"
+            case Accepted():
+                return "accepted"
+        return "refused"
+
+    def members(self) -> list[Member]:
+        members = [
+            Member(name=name, role="proposer", caption=f"wants {value}", tone="main")
+            for name, value in _VALUES.items()
+        ]
+        for name in self.acceptors:
+            state = self.states[name]
+            promised = _ballot(state.ballot) if state.ballot[0] else "-"
+            accepted = f"{_text(state.value)} {_ballot(state.accepted)}" if state.value is not None else "-"
+            members.append(Member(name=name, role="acceptor", caption=f"{promised} | {accepted}"[:16]))
+        return members
+
+    def _begin(self, proposer: str) -> None:
+        before = self.states[proposer].ballot
+        if proposer not in self._unanswered:
+            self._unanswered.add(proposer)
+            self.request(self.new_client(), proposer, "PROPOSE", _VALUES[proposer])
+        for _ in range(_MAX_PATIENCE_TICKS):
+            if self.states[proposer].ballot != before:
+                break
+            self.tick(proposer)
+        self.end_step(f"{proposer} begins ballot {_ballot(self.states[proposer].ballot)}.")
+
+    def _choose(self, value: bytes, voters: set[str]) -> None:
+        if value != self._chosen:
+            self.say(f"A majority has accepted {_text(value)}, so it is chosen.")
+        if _text(value) not in _VALUES.values():
+            self.violated(_VALIDITY, f"“{_text(value)}” is chosen, which nobody proposed.", *voters)
+        elif self._chosen not in (None, value):
+            what = f"Two values are chosen: first {_text(self._chosen or b'')}, and now {_text(value)}."
+            self.violated(_AGREEMENT, what, *voters)
+        self._chosen = value
+
+
+class FiveAcceptors(ThreeAcceptors):
+    """Here a proposer gets three promises, so the most common value can differ from the latest."""
+
+    seeds = 60
+    acceptors = ("A1", "A2", "A3", "A4", "A5")
+
+
+def _overlapped(moves: list[Move], rng: Random) -> list[Move]:
+    """Lets both proposers work at once: each keeps its own order, and chance says whose turn it is."""
+    own = {proposer: iter([move for move in moves if move.member == proposer]) for proposer in _VALUES}
+    turns = rng.sample([move.member for move in moves], len(moves))
+    return [next(own[proposer]) for proposer in turns]
+
+
+def _ballot(ballot: Ballot) -> str:
+    """Returns `2.1` for round 2 of P1, which sorts as the ballot does."""
+    return f"{ballot[0]}.{ballot[1].removeprefix('P')}"
+
+
+def _text(value: bytes) -> str:
+    return repr(value[:20])[2:-1]

@@ -1,0 +1,255 @@
+"""Three Raft cores. Leaders come and go before they have replicated much, which is where the rules matter."""
+
+from collections.abc import Callable
+from random import Random
+from typing import Final
+
+from faultlab.course.run import Member, Tone
+from faultlab.systems.raft.core.config import CoreConfig
+from faultlab.systems.raft.core.configuration import Configuration
+from faultlab.systems.raft.core.messages import (
+    Append,
+    AppendResponse,
+    Entry,
+    HardState,
+    Message,
+    SnapshotMeta,
+    VoteRequest,
+    VoteResponse,
+)
+from faultlab.systems.raft.core.raft import Raft
+
+from .world import Disaster, Invariant, Move, Network, listed
+
+_NAMES: Final = ("A", "B", "C")
+_ELECTION_TICKS: Final = 2
+_MAX_EXCHANGES: Final = 40
+_TONES: Final[dict[str, Tone]] = {"leader": "main", "candidate": "warn"}
+_ELECTION_SAFETY: Final = Invariant("election safety", "A term has at most one leader.")
+_COMPLETENESS: Final = Invariant("leader completeness", "Every later leader has every committed entry.")
+_COMMITMENT: Final = Invariant("commitment", "A committed entry is on a majority of the members.")
+_LIVENESS: Final = Invariant("liveness", "Any majority whose messages arrive elects a leader and commits.")
+
+
+class _Cores(Network):
+    """No pre-vote, and one write in each append, as in the paper's figures."""
+
+    opening = "Three members start with empty logs. A message that you do not see arrive is lost."
+
+    def __init__(self, forget: Callable[[], None]) -> None:
+        super().__init__(forget)
+        self._rng = Random(0)
+        self._hard_states = dict.fromkeys(_NAMES, HardState())
+        self._logs: dict[str, list[Entry]] = {name: [] for name in _NAMES}
+        self._cores = {name: self._start(name) for name in _NAMES}
+        self._leaders: dict[int, str] = {}
+        self._committed: dict[int, tuple[Entry, int]] = {}
+        """By index: the entry, and the term in which it was committed."""
+        self._down = ""
+
+    def play(self, move: Move) -> None:
+        name, core = move.member, self._cores[move.member]
+        if move.kind == "stand":
+            self._stand(name, overtakes=bool(move.number))
+        elif move.kind == "vote":
+            if asked := [each for each in self.waiting(name, move.other) if isinstance(each, VoteRequest)]:
+                self.exchange(asked[-1])
+        elif move.kind == "write" and core.role == "leader":
+            self._write(name)
+        elif move.kind == "replicate":
+            self._replicate(name, move.other, entries=move.number)
+        elif move.kind == "crash":
+            self._down = name
+            self.end_step(f"{name} crashes, and stays down.")
+
+    def finish(self) -> None:
+        up = [name for name in _NAMES if name != self._down]
+        for name in up:
+            others = [other for other in up if other != name]
+            self._stand(name, overtakes=True)
+            for other in others:
+                self.play(Move("vote", name, other))
+            if self._cores[name].role == "leader":
+                break
+        else:
+            raise Disaster(_LIVENESS, f"{listed(up)} have each stood for election, and none has won.", *up)
+        index = self._write(name)
+        for other in others:
+            self._replicate(name, other, entries=_MAX_EXCHANGES)
+        if self._cores[name].commit < index:
+            raise Disaster(
+                _LIVENESS, f"{listed(up)} have entry {index}, but {name} does not commit it.", name
+            )
+
+    def handle(self, message: Message) -> None:
+        self._cores[message.to].step(message)
+        self._flush(message.to)
+
+    def label(self, message: Message) -> str:
+        match message:
+            case VoteRequest(term=term):
+                return f"vote for me in term {term}?"
+            case VoteResponse(granted=granted):
+                return "yes" if granted else "no"
+            case Append():
+                return "append"
+            case AppendResponse(rejected=False):
+                return "stored"
+        return "refused"
+
+    def members(self) -> list[Member]:
+        members = []
+        for name, core in self._cores.items():
+            terms = [str(entry.term) for entry in self._logs[name]]
+            if core.commit:
+                terms[core.commit - 1] += "|"
+            log = " ".join(terms).replace("| ", "|")
+            members.append(
+                Member(
+                    name=name,
+                    role=f"{core.role}, term {core.term}",
+                    caption=f"[{log if len(log) <= 14 else '…' + log[-13:]}]",
+                    tone=_TONES.get(core.role, "plain"),
+                    state="down" if name == self._down else "up",
+                )
+            )
+        return members
+
+    def _start(self, name: str) -> Raft:
+        config = CoreConfig(
+            id=name,
+            election_ticks=_ELECTION_TICKS,
+            heartbeat_ticks=1,
+            pre_vote=False,
+            check_quorum=False,
+            max_entries_bytes_per_message=1,
+        )
+        first = SnapshotMeta(configuration=Configuration(_NAMES))
+        return Raft(config, self._hard_states[name], first, list(self._logs[name]), self._rng, lambda: 0)
+
+    def _stand(self, name: str, *, overtakes: bool) -> None:
+        """Lets a member's election timer expire: once, or until its term is the highest of all."""
+        restarts = self._cores[name].role == "leader"
+        if restarts:
+            self._cores[name] = self._start(name)
+        core = self._cores[name]
+        before = core.term
+        term = 1 + (max(each.term for each in self._cores.values()) if overtakes else before)
+        while core.term < term:
+            core.tick()
+        self.in_flight = [message for message in self.in_flight if message.sender != name]
+        self._flush(name)
+        times = {1: "", 2: " twice"}.get(term - before, f" {term - before} times")
+        did = f"crashes, restarts, times out{times}" if restarts else f"times out{times}"
+        self.end_step(f"{name} {did} and stands for election in term {term}.")
+
+    def _write(self, leader: str) -> int:
+        index, _ = self._cores[leader].propose([b"write"])
+        self._flush(leader)
+        self.end_step(f"A client writes, and {leader} appends that to its own log as entry {index}.")
+        return index
+
+    def _replicate(self, leader: str, follower: str, entries: int) -> None:
+        """One step: appends and their answers go back and forth until the follower has taken so many."""
+        stored, answer = 0, None
+        for _ in range(_MAX_EXCHANGES):
+            appends = [each for each in self.waiting(leader, follower) if isinstance(each, Append)]
+            if stored == entries or not appends:
+                break
+            self.in_flight.remove(appends[0])
+            self.handle(appends[0])
+            answer = self.in_flight.pop()
+            self.handle(answer)
+            stored += isinstance(answer, AppendResponse) and not answer.rejected
+        if answer is None:
+            return
+        self.arrow(leader, follower, "append")
+        self.arrow(follower, leader, self.label(answer))
+        if isinstance(answer, AppendResponse) and not answer.rejected:
+            self.end_step(f"{leader} replicates its log up to entry {answer.index} to {follower}.")
+        else:
+            self.end_step(f"{follower} refuses entries from {leader}.")
+
+    def _flush(self, name: str) -> None:
+        core, log, commit = self._cores[name], self._logs[name], len(self._committed)
+        while core.has_ready():
+            if core.commit > core.last_index:
+                what = f"{name} commits entry {core.commit}, but its log ends at {core.last_index}."
+                raise Disaster(_COMMITMENT, what, name)
+            ready = core.ready()
+            self._hard_states[name] = ready.hard_state or self._hard_states[name]
+            if ready.entries:
+                log[ready.entries[0].index - 1 :] = ready.entries
+                core.persisted(log[-1].index, log[-1].term)
+            self.in_flight += [*ready.messages, *ready.after_persist]
+            if any(event.type == "LeaderElected" for event in ready.events):
+                self._elected(name, core.term)
+            for entry in ready.committed:
+                self._commit(name, entry)
+        if len(self._committed) > commit:
+            self.say(f"{name} commits up to entry {len(self._committed)}.")
+
+    def _elected(self, name: str, term: int) -> None:
+        self.say(f"{name} is leader, and appends an empty entry.")
+        if (first := self._leaders.setdefault(term, name)) != name:
+            self.violated(
+                _ELECTION_SAFETY, f"{first} and {name} have both been elected in term {term}.", first, name
+            )
+        for entry, committed_in in self._committed.values():
+            if committed_in < term and entry not in self._logs[name]:
+                what = f"{name} leads without entry {entry.index} of term {entry.term}, which was committed."
+                self.violated(_COMPLETENESS, f"{what} It will erase that entry everywhere.", name)
+
+    def _commit(self, name: str, entry: Entry) -> None:
+        if entry.index not in self._committed:
+            self._committed[entry.index] = entry, self._cores[name].term
+            if sum(entry in log for log in self._logs.values()) <= len(_NAMES) // 2:
+                self.violated(_COMMITMENT, f"{name} commits entry {entry.index}, which only it has.", name)
+
+
+class Elections(_Cores):
+    """Candidates meet in one term, and logs differ in length and in their last terms."""
+
+    seeds = 120
+
+    @classmethod
+    def schedule(cls, rng: Random) -> list[Move]:
+        first, second, third = rng.sample(_NAMES, 3)
+        moves = []
+        if rng.random() < 0.15:
+            # Two stand at the same time, and each asks everybody.
+            asked = [(first, second), (first, third), (second, first), (second, third)]
+            moves += [Move("stand", first), Move("stand", second)]
+            moves += [Move("vote", *pair) for pair in rng.sample(asked, len(asked))]
+        # The first leader mostly writes much and alone, and the second little, with a majority.
+        for leader, most_writes, replicates in ((first, 3, 0.4), (second, 1, 0.7), (first, 0, 0.0)):
+            voters = [name for name in (third, first, second) if name != leader]
+            moves.append(Move("stand", leader, number=int(rng.random() < 0.8)))
+            moves += [Move("vote", leader, voter) for voter in voters[: rng.choice((1, 1, 2))]]
+            moves += [Move("write", leader)] * rng.randint(0, most_writes)
+            if leader == first and rng.random() < 0.25:
+                # The second gets the same last term as the others, but fewer entries.
+                moves += [Move("replicate", first, second, 1), Move("replicate", first, third, 4)]
+            elif rng.random() < replicates:
+                moves.append(Move("replicate", leader, rng.choice((third, *voters)), rng.randint(1, 4)))
+        if rng.random() < 0.4:
+            del moves[rng.randrange(len(moves) // 2, len(moves)) :]
+        return [*moves, Move("crash", rng.choice(_NAMES))]
+
+
+class Commits(_Cores):
+    """Two rivals lead in turns, which leads to figure 8 of the paper."""
+
+    seeds = 100
+
+    @classmethod
+    def schedule(cls, rng: Random) -> list[Move]:
+        *rivals, third = rng.sample(_NAMES, 3)
+        moves = []
+        for turn in range(4):
+            leader, rival = rivals[turn % 2], rivals[1 - turn % 2]
+            moves += [Move("stand", leader, number=1), Move("vote", leader, third)]
+            moves += [Move("write", leader)] * rng.choice((0, 1, 1))
+            if rng.random() < (0.2 if turn < 2 else 0.9):
+                moves.append(Move("replicate", leader, rng.choice((third, third, rival)), rng.randint(1, 3)))
+        return [*moves, Move("crash", rng.choice(_NAMES))]

@@ -1,0 +1,87 @@
+"""A Raft cluster as a key-value store, to compare with the others. Its first member leads at the start."""
+
+import msgspec
+
+from faultlab.contract.member import ReadMode
+from faultlab.course.experiments.experiment import ExperimentError, decode
+from faultlab.course.run import Member
+from faultlab.runtime.resp.handler import Slot
+from faultlab.sim.loop import MS
+from faultlab.sim.streams import Streams
+from faultlab.sim.trace import Trace, TraceEvent
+from faultlab.systems.raft.core import messages
+from faultlab.systems.raft.kv.commands import COMMANDS, prepare
+from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
+from faultlab.systems.raft.simulation.options import Options
+from faultlab.systems.raft.simulation.world import SimWorld
+
+from .script import Experiment
+from .store import NETWORK, Content, Store, caption, shown
+
+
+class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The experiment's `settings`."""
+
+    reads: ReadMode = "linearizable"
+    prefix: str = "node-"
+
+
+class Raft(Store):
+    """One replicated log."""
+
+    world: SimWorld
+
+    def __init__(self, experiment: Experiment, seed: int, trace: Trace) -> None:
+        settings = decode(experiment.settings, Settings, "simulated.settings")
+        options = Options(
+            members=experiment.members,
+            prefix=settings.prefix,
+            spares=0,
+            election_ns=500 * MS,
+            reads=settings.reads,
+            drift=0.0,
+            network=NETWORK,
+        )
+        self.world = SimWorld(Streams(seed), options, trace=trace)
+        self.names = options.names
+        self._watched = experiment.watch
+        self._leader = self.names[0]
+
+    def start(self) -> None:
+        super().start()
+        self.world.processes()[0].node.core.hurry()
+        self.run_until(self.world.leader, "a leader")
+
+    def submit(self, member: str, args: list[bytes], slot: Slot) -> None:
+        spec = COMMANDS.get(args[0].decode())
+        command = "" if spec is None else prepare(spec, args)
+        if spec is None or isinstance(command, str):
+            raise ExperimentError(f"the Raft store does not accept {b' '.join(args).decode()}")
+        self.world.submit(member, spec.kind, command, slot)
+
+    def picture(self, member: str) -> Member:
+        process = self.world.machines[member].process
+        if process is None:
+            return Member(name=member)
+        values = {key: shown([process.node.store.value(key.encode())]) for key in self._watched}
+        role = process.node.core.role
+        # A member that only asks whether it could win has not begun an election.
+        role = role if role in ("leader", "candidate") else "follower"
+        return Member(
+            name=member, role=role, caption=caption(values), tone="main" if role == "leader" else "plain"
+        )
+
+    def content(self, frame: TraceEvent) -> Content | None:
+        if frame.text != str(RAFT_CHANNEL):
+            return None
+        for message in messages.decode(frame.data):
+            if isinstance(message, messages.Append) and any(entry.data for entry in message.entries):
+                return Content("write", "the write")
+        return None
+
+    def news(self) -> str:
+        leader = self.world.leader()
+        if leader is None or leader.machine.name == self._leader:
+            return ""
+        self._leader = leader.machine.name
+        return f"{self._leader} is elected leader."

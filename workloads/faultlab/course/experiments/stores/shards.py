@@ -1,0 +1,192 @@
+"""The sharded store. Its first node leads the directory at the start."""
+
+from typing import Annotated, Literal
+
+import msgspec
+from msgspec.structs import replace
+
+from faultlab.contract.facts.sharding import LoadPicture
+from faultlab.contract.sharding import Mitigation, MitigatorMode, Partitioning, PartitioningType
+from faultlab.course.experiments.experiment import ExperimentError, decode
+from faultlab.course.facts.stores import load_facts, movement_facts
+from faultlab.course.run import Member, Value
+from faultlab.runtime.resp.handler import Slot
+from faultlab.sim.streams import Streams
+from faultlab.sim.trace import Trace
+from faultlab.systems.sharding.commands import COMMANDS, prepare
+from faultlab.systems.sharding.directory import changes
+from faultlab.systems.sharding.placement.partition import PlacementError, first_map
+from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Cached, ShardMap
+from faultlab.systems.sharding.router.endpoints import ClientEndpoint
+from faultlab.systems.sharding.router.scatter_gather import ScatterGather
+from faultlab.systems.sharding.simulation.options import Options
+from faultlab.systems.sharding.simulation.run import unsettled
+from faultlab.systems.sharding.simulation.world import ShardsWorld
+
+from .script import Experiment
+from .store import NETWORK, Store, counted
+
+_NEVER_BYTES = 1 << 24
+"""No run of a lesson writes this much, so none spends its time on snapshots."""
+
+
+class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The experiment's `settings`."""
+
+    partitioning: PartitioningType = "hash"
+    split_points: tuple[str, ...] = ()
+    """Only `range` uses them."""
+    shards: Annotated[int, msgspec.Meta(ge=1, le=16)] = 4
+    replicas: Annotated[int, msgspec.Meta(ge=1, le=3)] = 1
+    directory: Annotated[int, msgspec.Meta(ge=1, le=3)] = 1
+    """How many nodes keep the map."""
+    mitigator: MitigatorMode = "off"
+    shows: Literal["keys", "load"] = "keys"
+    """With `load`, a node's caption is its share of the requests."""
+
+
+class _World(ShardsWorld):
+    """Serves hot keys as a real process does."""
+
+    def start(self, name: str) -> bool:
+        is_new = self.machines[name].process is None
+        started = super().start(name)
+        if is_new and (process := self.machines[name].process):
+            process.node.enable_hot_key_rules()
+        return started
+
+
+class _Options(Options, frozen=True, kw_only=True):
+    @property
+    def names(self) -> tuple[str, ...]:
+        return tuple(f"node-{number}" for number in range(self.nodes))
+
+
+class Shards(Store):
+    """A store in shards, with one spare machine for a node that joins."""
+
+    world: _World
+
+    def __init__(self, experiment: Experiment, seed: int, trace: Trace) -> None:
+        self._settings = settings = decode(experiment.settings, Settings, "simulated.settings")
+        options = _Options(
+            nodes=experiment.members + 1,
+            directory=settings.directory,
+            shards=settings.shards,
+            replicas=settings.replicas,
+            heartbeat_ms=150,
+            election_ms=450,
+            drift=0.0,
+            segment_bytes=_NEVER_BYTES,
+            node_snapshot_bytes=_NEVER_BYTES,
+            group_snapshot_bytes=_NEVER_BYTES,
+            part_keys=100,
+            network=NETWORK,
+        )
+        self.world = _World(Streams(seed), options, None, trace)
+        self._nodes = self.world.config.settings.nodes
+        self._size = experiment.members
+        self.names = options.names[: self._size]
+        points = settings.split_points if settings.partitioning == "range" else ()
+        config = replace(self.world.config, partitioning=Partitioning(settings.partitioning, points, 8))
+        wanted = replace(config.settings, nodes=self._nodes[:-1], mitigator=Mitigation(settings.mitigator))
+        self.world.config = replace(config, settings=wanted)
+        try:
+            self._first = first_map(config.partitioning, config.shards, config.replicas, wanted.nodes)
+        except PlacementError as error:
+            raise ExperimentError(f"simulated.settings: {error}") from error
+        self._reported = self._first
+        self._director = self.names[0]
+        self._elections = 0
+        self._keys: set[bytes] = set()
+        self._load: LoadPicture | None = None
+
+    @property
+    def _map(self) -> ShardMap:
+        return self.world.observer.map or self._first
+
+    def start(self) -> None:
+        super().start()
+        self.world.processes()[0].node.groups[DIRECTORY].node.core.hurry()
+        self.run_until(lambda: unsettled(self.world) is None, "a leader for every shard")
+
+    def submit(self, member: str, args: list[bytes], slot: Slot) -> None:
+        process, spec = self.world.machines[member].process, COMMANDS[args[0].decode()]
+        command = prepare(spec, args)
+        if isinstance(command, str):
+            raise ExperimentError(f"the sharded store does not accept {b' '.join(args).decode()}")
+        if args[0] == b"SET":
+            self._keys.add(args[1])
+        if process is not None:
+            node = process.node
+            endpoint = ClientEndpoint(ScatterGather(member, node.router, node.maps, process), dict)
+            process.enter(endpoint.submit, spec.kind, command, slot)
+
+    def picture(self, member: str) -> Member:
+        process = self.world.machines[member].process
+        if process is None:
+            return Member(name=member)
+        led, keys = 0, 0
+        for shard in self._map.shards.values():
+            group = process.node.groups.get(shard.group)
+            if group is not None and group.leads:
+                led, keys = led + 1, keys + len(group.store)
+        text = counted(keys, "key")
+        if self._settings.shows == "load":
+            loads = self._load.nodes if self._load else {}
+            text = f"{loads.get(member, 0) / (sum(loads.values()) or 1):.0%} of the load"
+        if process.node.leads_directory and self._settings.partitioning == "directory":
+            return Member(name=member, role="directory", caption=text, tone="main")
+        return Member(name=member, role=counted(led, "shard"), caption=text)
+
+    def after_traffic(self) -> None:
+        if director := self.world.leader():
+            self._load = director.node.loads.picture(director.node.now_s())
+
+    def news(self) -> str:
+        before, now = self._reported, self._map
+        self._reported = now
+        sentences = []
+        for number, shard in now.shards.items():
+            old = before.shards.get(number)
+            if old is not None and old.group != shard.group:
+                sentences.append(f"Shard {number} has moved from {old.nodes[0]} to {shard.nodes[0]}.")
+        cached = [rule.key for rule in now.rules if isinstance(rule, Cached) and rule not in before.rules]
+        sentences += [f"Every node now caches the key {key.decode()}." for key in cached]
+        director = self.world.leader()
+        if director is not None and director.machine.name != self._director:
+            self._director = director.machine.name
+            self._elections += 1
+            sentences.append(f"{self._director} now leads the directory.")
+        return " ".join(sentences)
+
+    def resize(self, by: int) -> str:
+        director = self.world.leader()
+        if director is None or not self._settings.directory <= self._size + by <= len(self._nodes):
+            raise ExperimentError("a store can gain only one node, and cannot lose one of its directory")
+        changed = self._nodes[self._size if by > 0 else self._size - 1].address.name
+        self._size += by
+        wanted = replace(self.world.config.settings, nodes=self._nodes[: self._size])
+        self.world.config = replace(self.world.config, settings=wanted)
+        if by > 0:
+            self.names = self.world.options.names[: self._size]
+            self.world.start(changed)
+        self.run_until(lambda: director.node.controller.is_free, "a directory that takes changes")
+        director.enter(
+            director.node.controller.change, changes.with_settings(self._map, wanted), lambda _: None
+        )
+        return f"{changed} joins the store." if by > 0 else f"{changed} is told to leave the store."
+
+    def facts(self) -> dict[str, Value]:
+        first, last = self._first, self._map
+        facts: dict[str, Value] = {"directory_elections": self._elections}
+        if self._load is not None:
+            facts |= load_facts([self._load])
+        if self._size != len(first.nodes) and self._keys and first.space.kind == "slots":
+            slots = [first.space.slot(key) for key in self._keys]
+            facts |= movement_facts(slots, _nodes_by_slot(first), _nodes_by_slot(last))
+        return facts
+
+
+def _nodes_by_slot(shard_map: ShardMap) -> list[str]:
+    return [shard_map.shards[shard].nodes[0] for shard in shard_map.slot_owners()]

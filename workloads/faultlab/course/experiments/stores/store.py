@@ -1,0 +1,101 @@
+"""What a script needs of a store, whichever protocol it runs."""
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, NamedTuple
+
+from faultlab.course.experiments.experiment import ExperimentError
+from faultlab.course.run import Member, Value
+from faultlab.runtime.resp.handler import Slot
+from faultlab.sim.hardware.network import NetworkOptions
+from faultlab.sim.loop import MS
+from faultlab.sim.trace import TraceEvent
+from faultlab.sim.world import World
+
+NETWORK = NetworkOptions(delay_ns=MS // 2, asymmetry=1.0)
+"""One data centre. Scripts add the distance."""
+_MOST_WAIT_NS = 10_000 * MS
+
+
+class Content(NamedTuple):
+    """What a message between two members carries."""
+
+    label: str
+    """For its arrow."""
+    phrase: str
+    """For a sentence: "node-1 receives PHRASE from node-0"."""
+    is_detail: bool = False
+    """It changes no copy. Such a message is shown only as part of a request with `show = "messages"`."""
+
+
+class Store:
+    """The members of one store in a simulated world."""
+
+    world: World[Any]
+    names: Sequence[str]
+    """The members so far."""
+    has_siblings = False
+    """Whether a read returns all concurrent values, and a write names those that it replaces."""
+
+    def start(self) -> None:
+        """Starts the members, and returns when they serve."""
+        for name in self.names:
+            self.world.start(name)
+
+    def submit(self, member: str, args: list[bytes], slot: Slot) -> None:
+        """Hands a command to a running member."""
+        raise NotImplementedError
+
+    def picture(self, member: str) -> Member:
+        """Returns the role and the data of a member."""
+        raise NotImplementedError
+
+    def content(self, frame: TraceEvent) -> Content | None:
+        """Describes a frame that was sent; None for routine, such as heartbeats."""
+        del frame
+        return None
+
+    def news(self) -> str:
+        """Returns a sentence on what the members have done by themselves since the last call, if anything."""
+        return ""
+
+    def after_traffic(self) -> None:
+        """Called when the last request of some traffic has been sent, while its load can be measured."""
+
+    def resize(self, by: int) -> str:
+        """Adds or drains a member, and returns a sentence about that."""
+        raise ExperimentError(f"this store cannot change its size by {by}; only a sharded store can")
+
+    def facts(self) -> dict[str, Value]:
+        """Returns the facts that the clients' history does not show."""
+        return {}
+
+    def run_until(self, reached: Callable[[], object], what: str) -> None:
+        """Lets time pass until `reached()`. Raises ExperimentError if that takes too long."""
+        loop = self.world.loop
+        deadline_ns = loop.now + _MOST_WAIT_NS
+        while not reached():
+            if loop.now >= deadline_ns or loop.stopped:
+                raise ExperimentError(f"the simulated store never had {what}")
+            loop.run(loop.now + 10 * MS)
+
+
+def shown(values: Sequence[bytes | None]) -> str:
+    """Returns the values of one key as a student sees them."""
+    return " | ".join(value.decode() for value in values if value is not None) or "-"
+
+
+def caption(values: dict[str, str]) -> str:
+    """Returns `x = 1` for one key, and the shorter `x=1 y=2` for several."""
+    equals = " = " if len(values) == 1 else "="
+    return " ".join(f"{key}{equals}{value}" for key, value in values.items())
+
+
+def counted(number: int, noun: str) -> str:
+    """Returns `1 key` or `2 keys`."""
+    return f"{number} {noun}{'' if number == 1 else 's'}"
+
+
+def listed(names: Iterable[str]) -> str:
+    """Returns `a, b and c`, sorted and without repeats."""
+    *others, last = sorted(set(names))
+    return f"{', '.join(others)} and {last}" if others else last

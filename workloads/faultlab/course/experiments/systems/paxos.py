@@ -1,0 +1,198 @@
+"""Single-decree Paxos, and a scheduler that keeps two proposers outbidding each other.
+
+`show`: `messages` for the four phases and the refusals.
+`settings`: `pause_ms = [least, most]` replaces a proposer's pause before it tries a higher ballot.
+The fault `scheduler` holds each Accept for `members` until a rival's higher Prepare has reached its
+acceptor, for `amount` milliseconds at most, or without a bound if that is 0.
+"""
+
+from collections.abc import Sequence
+from typing import Annotated, Any
+
+import msgspec
+
+from faultlab.contract.member import MemberEvent
+from faultlab.course.facts.consensus import decision_facts
+from faultlab.course.run import Member, Message, Value
+from faultlab.history.operations import Operation
+from faultlab.runtime.hosted.protocol import MemberContext, Protocol
+from faultlab.sim.hardware.transport import SimLink, Transport
+from faultlab.sim.hosted.options import TICK_NS
+from faultlab.systems.paxos.protocol import Accept, Accepted, Ballot, Prepare, Promise, Proposer, Refused
+from faultlab.systems.paxos.simulation import SIMULATED
+
+from ..clients import Meaning
+from ..experiment import Table, decode, nanoseconds
+from ..faults import Aim, Injected
+from ..hosted import HostedStage
+from ..storyboard import exchange
+
+_BALLOTS_SHOWN = 4
+_Pause = Annotated[int, msgspec.Meta(ge=10, le=10_000)]
+
+
+class _Settings(Table, frozen=True, kw_only=True):
+    pause_ms: tuple[_Pause, _Pause] | None = None
+
+
+class _PacedProposer(Proposer):
+    """The real proposer, with another pause between its ballots."""
+
+    pause_ticks: Sequence[int]
+
+    def prepare(self) -> None:
+        before = self.durable.ballot
+        super().prepare()
+        if self.durable.ballot != before:
+            self.patience = self.rng.randint(*self.pause_ticks)
+
+
+class _Scheduler(Transport):
+    """The adversary of the FLP theorem. It loses nothing and changes nothing: it only delays messages."""
+
+    def __init__(self, stage: "PaxosStage") -> None:
+        super().__init__(stage.world)
+        self._stage = stage
+        self._held: list[tuple[Ballot, SimLink, int, bytes]] = []
+        self.aim: Aim | None = None
+
+    def send(self, link: SimLink, channel: int, payload: bytes) -> None:
+        accepts = [message for message in self._stage.decode_frame(payload) if isinstance(message, Accept)]
+        if self.aim is None or not accepts or link.target not in self.aim.members:
+            super().send(link, channel, payload)
+            return
+        held = (accepts[0].ballot, link, channel, payload)
+        self._held.append(held)
+        self._stage.on_held(accepts[0])
+        if self.aim.fault.amount:
+            self.world.loop.after(nanoseconds(self.aim.fault.amount), self._release, held)
+        self.release_outbid()
+
+    def release_outbid(self) -> None:
+        """Sends the Accepts whose acceptors have promised a higher ballot to a rival."""
+        for held in list(self._held):
+            ballot, link, _, _ = held
+            promised = self._stage.protocols[link.target].durable.ballot
+            if promised > ballot and promised[1] != ballot[1]:
+                self._release(held)
+
+    def stop(self) -> None:
+        """Sends all that it holds, and holds no more."""
+        self.aim = None
+        for held in list(self._held):
+            self._release(held)
+
+    def _release(self, held: tuple[Ballot, SimLink, int, bytes]) -> None:
+        if held in self._held:
+            self._held.remove(held)
+            super().send(*held[1:])
+
+
+class PaxosStage(HostedStage):
+    """Shows ballots, and which value is chosen."""
+
+    simulated = SIMULATED
+    topics = ("messages",)
+    own_faults = ("scheduler",)
+
+    def system_settings(self) -> dict[str, Any]:
+        self._settings = decode(self.experiment.settings, _Settings, "simulated.settings")
+        return {}
+
+    def start(self) -> None:
+        self._ballots: list[Ballot] = []
+        self._decided_ns: int | None = None
+        self._lost = 0
+        self.world.transport = self._scheduler = _Scheduler(self)
+        super().start()
+
+    def create(self, role: str, context: MemberContext, durable: Any) -> Protocol:
+        if role != "proposer" or self._settings.pause_ms is None:
+            return super().create(role, context, durable)
+        proposer = _PacedProposer(context, durable)
+        proposer.pause_ticks = sorted(nanoseconds(pause) // TICK_NS for pause in self._settings.pause_ms)
+        return proposer
+
+    def meaning(self, words: list[str]) -> Meaning:
+        return Meaning("propose", "decision", words[1]) if len(words) > 1 else Meaning("read", "decision")
+
+    def member(self, name: str) -> Member:
+        protocol, role = self.protocols[name], self.world.roles[name]
+        durable = protocol.durable
+        if role == "acceptor" and durable.value is not None:
+            return Member(name=name, role=role, caption=f"accepted {durable.value.decode()}", tone="main")
+        if role != "acceptor" and protocol.chosen is not None:
+            return Member(name=name, role=role, caption=f"chosen: {protocol.chosen.decode()}", tone="good")
+        verb = "promised" if role == "acceptor" else "ballot"
+        return Member(
+            name=name, role=role, caption=f"{verb} {_number(durable.ballot)}" * bool(durable.ballot[0])
+        )
+
+    def opening(self) -> str:
+        return "Nobody has proposed a value yet."
+
+    def closing(self) -> str:
+        return f"The run ends after {len(self._ballots)} ballot{'s' * (len(self._ballots) != 1)}."
+
+    def inject(self, aim: Aim) -> Injected:
+        if aim.fault.kind != "scheduler":
+            return super().inject(aim)
+        self._scheduler.aim = aim
+        bound = f"for {aim.fault.amount:g} ms at most" if aim.fault.amount else "for as long as it likes"
+        text = f"A scheduler takes over the network. It may hold a message back {bound}."
+        return Injected(text, self._scheduler.stop, "The scheduler leaves the network alone.")
+
+    def on_held(self, accept: Accept) -> None:
+        """Shows that the scheduler delays an Accept."""
+        if self._is_shown(accept.ballot) and self.story.first(("held", accept.ballot)):
+            self.story.add(f"The scheduler holds back {accept.sender}'s {_label(accept)}.", essential=False)
+
+    def on_message(self, message: Any, arrow: Message) -> None:
+        self._lost += arrow.lost
+        if isinstance(message, Prepare):
+            self.world.loop.after(0, self._scheduler.release_outbid)
+            if message.ballot not in self._ballots:
+                self._ballots.append(message.ballot)
+        label = _label(message)
+        if label and self._is_shown(message.ballot):
+            self.story.add_to_round(label, msgspec.structs.replace(arrow, label=label), exchange)
+
+    def on_event(self, event: MemberEvent) -> None:
+        if event.type == "ValueChosen":
+            self._decided_ns = self._decided_ns or self.world.loop.now
+            chosen = self.protocols[event.member].chosen.decode()
+            self.story.add(f"{event.member} learns that {chosen} is chosen.")
+
+    def facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+        facts = super().facts(operations) | decision_facts(operations)
+        facts["ballots"] = len(self._ballots)
+        facts["messages_lost"] = self._lost
+        waited_ns = (self._decided_ns or self.world.loop.now) - min(
+            (op.start for op in operations), default=0
+        )
+        facts["undecided_s"] = round(waited_ns / 1e9, 2)
+        return facts
+
+    def _is_shown(self, ballot: Ballot) -> bool:
+        return "messages" in self.experiment.show and ballot in self._ballots[:_BALLOTS_SHOWN]
+
+
+def _number(ballot: Ballot) -> str:
+    """A ballot as its round and its proposer's number: `2.1` is higher than `2.0`."""
+    return f"{ballot[0]}.{ballot[1].rpartition('-')[2]}"
+
+
+def _label(message: Any) -> str:
+    match message:
+        case Prepare(ballot=ballot) | Promise(ballot=ballot, value=None):
+            return f"{type(message).__name__} {_number(ballot)}"
+        case Promise(ballot=ballot, value=bytes() as value):
+            return f"Promise {_number(ballot)} (has {value.decode()})"
+        case Accept(ballot=ballot, value=value) | Accepted(ballot=ballot, value=value):
+            return f"{type(message).__name__} {_number(ballot)} ({value.decode()})"
+        case Refused(ballot=ballot):
+            return f"No (promised {_number(ballot)})"
+    return ""
+
+
+run = PaxosStage.run

@@ -1,0 +1,357 @@
+"""A Raft cluster with its key-value store. `members = { node = 3 }`, and node-0 is the first leader.
+
+`show` may have `elections`, `votes` (their messages), `heartbeats` (the first that arrive, and the first
+that are lost), `appends` (the messages of scripted writes), `outcomes` (whenever the background requests
+start or stop succeeding), and for the captions `logs` or `values` (of the key x) in the place of the term.
+
+The fault `timeout` makes a follower's election timer run out now. A command that ends with `#NUMBER` is sent
+with that number within a session.
+"""
+
+from collections.abc import Sequence
+from random import Random
+from typing import Annotated, Any
+
+import msgspec
+from msgspec import Meta
+
+from faultlab.contract.facts import facts_of
+from faultlab.contract.facts.common import Campaign
+from faultlab.contract.member import MemberEvent, ReadMode
+from faultlab.course.facts.clients import client_facts, write_rate
+from faultlab.course.facts.consensus import counter_facts, election_facts, foreign_facts
+from faultlab.course.run import Member, Message, Series, Tone, Value
+from faultlab.history.events import Event
+from faultlab.history.operations import Operation, pair_events
+from faultlab.runtime.resp.encoder import Result
+from faultlab.runtime.resp.handler import Slot
+from faultlab.sim.hardware.network import NetworkOptions
+from faultlab.sim.loop import MS
+from faultlab.sim.streams import Streams
+from faultlab.sim.trace import Trace, TraceEvent
+from faultlab.systems.raft.core.messages import Append, AppendResponse, Heartbeat, VoteRequest, VoteResponse
+from faultlab.systems.raft.core.messages import decode as decode_messages
+from faultlab.systems.raft.kv.commands import COMMANDS, prepare
+from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL, RaftNode
+from faultlab.systems.raft.rules import rule_named
+from faultlab.systems.raft.simulation.options import DiskOptions, Options
+from faultlab.systems.raft.simulation.world import SimWorld
+
+from ..clients import Call, Meaning, plain
+from ..experiment import ExperimentError, Table, decode, nanoseconds
+from ..faults import Aim, Injected
+from ..stage import Stage
+from ..storyboard import exchange, listed
+
+_ARITY = {"GET": 2, "SET": 3, "INCR": 2}
+_ELECTION_TICKS = 10
+_NEVER_BYTES = 1 << 30
+_TONES: dict[str, Tone] = {"leader": "main", "candidate": "warn"}
+
+
+class _Settings(Table, frozen=True, kw_only=True):
+    election_timeout_ms: Annotated[int, Meta(ge=50, le=10_000)] = 300
+    """A follower campaigns after one to two times this."""
+    fixed_timeouts: dict[str, Annotated[float, Meta(ge=0, lt=1)]] = msgspec.field(default_factory=dict)
+    """Members whose timeout is not random, and where in that range it lies."""
+    pre_vote: bool = False
+    check_quorum: bool = True
+    reads: ReadMode = "linearizable"
+    value_bytes: Annotated[int, Meta(ge=0, le=10_000)] = 0
+    """Values are padded to this size."""
+    strangers: tuple[str, ...] = ()
+    """Clients whose requests count for no fact, because the system's owner does not know of them."""
+
+
+class _Unrandom(Random):
+    """Always picks the same place in a range."""
+
+    share = 0.0
+
+    def randrange(self, start: int, *_: Any, **__: Any) -> int:
+        return int(start * self.share)
+
+
+class _Streams(Streams):
+    """Takes the chance out of some members' election timeouts."""
+
+    def __init__(self, seed: int, fixed: dict[str, float]) -> None:
+        self._fixed = {f"member/{member}": share for member, share in fixed.items()}
+        super().__init__(seed)
+
+    def stream(self, name: str) -> Random:
+        share = self._fixed.get(name.rpartition("/")[0])
+        if share is None:
+            return super().stream(name)
+        rng = _Unrandom(f"{self.seed}/{name}")
+        rng.share = share
+        return rng
+
+
+class _Session:
+    """Receives the id of the session that numbered requests use."""
+
+    id = 0
+
+    def resolve(self, result: Result, member: str | None, term: int | None) -> None:
+        del member, term
+        if isinstance(result, int):
+            self.id = result
+
+
+class RaftStage(Stage):
+    """Shows terms, elections and logs."""
+
+    topics = ("elections", "votes", "heartbeats", "appends", "outcomes", "logs", "values")
+    own_faults = ("timeout",)
+    world: SimWorld
+
+    def build(self, streams: Streams, network: NetworkOptions, trace: Trace) -> SimWorld:
+        experiment = self.experiment
+        settings = self._settings = decode(experiment.settings, _Settings, "simulated.settings")
+        if list(experiment.members) != ["node"]:
+            raise ValueError("members: the only role of raft is node")
+        if settings.reads == "lease" and not settings.check_quorum:
+            raise ValueError("settings: a lease needs check_quorum")
+        options = Options(
+            members=experiment.members["node"],
+            prefix="node-",
+            spares=0,
+            election_ns=settings.election_timeout_ms * MS,
+            election_ticks=_ELECTION_TICKS,
+            pre_vote=settings.pre_vote,
+            check_quorum=settings.check_quorum,
+            reads=settings.reads,
+            forward=False,
+            drift=0.0,
+            snapshot_log_bytes=_NEVER_BYTES,
+            network=network,
+            disk=DiskOptions(latency_ns=nanoseconds(experiment.disk_ms), segment_bytes=1 << 20),
+        )
+        streams = _Streams(streams.seed, settings.fixed_timeouts)
+        return SimWorld(streams, options, rule_named(experiment.rule or None), trace, keep_events=True)
+
+    def start(self) -> None:
+        self._session = _Session()
+        self._since_fault: list[MemberEvent] = []
+        self._latest_won = 0
+        self._leading: set[str] = set()
+        self._lag = self._peer_bytes = 0
+        self._succeeds: dict[str, bool] = {}
+        super().start()
+        self.world.new_cluster = False
+        # With leases nobody votes for one election timeout after a start.
+        wait_ns = self.world.options.election_ns if self._settings.reads == "lease" else 0
+        self.world.loop.after(wait_ns + MS, self._time_out, self.names[0])
+
+    # Clients.
+
+    def serving(self, words: list[str]) -> Sequence[str]:
+        if _ARITY.get(words[0]) != len(_unnumbered(words)):
+            raise ExperimentError(f"{' '.join(words)!r} is none of GET KEY, SET KEY VALUE and INCR KEY")
+        return self.names
+
+    def meaning(self, words: list[str]) -> Meaning:
+        return Meaning("incr", words[1]) if words[0] == "INCR" else super().meaning(_unnumbered(words))
+
+    def submit(self, member: str, words: list[str], slot: Slot) -> None:
+        args = [word.encode() for word in _unnumbered(words)]
+        if words[0] == "SET":
+            args[2] = args[2].ljust(self._settings.value_bytes)
+        if len(args) < len(words):
+            args = [b"REQ", b"%d" % self._session.id, words[-1][1:].encode(), *args]
+        self._submit(member, args, slot)
+
+    def _submit(self, member: str, args: list[bytes], slot: Slot) -> None:
+        spec = COMMANDS[args[0].decode()]
+        command = prepare(spec, args)
+        if isinstance(command, bytes):
+            self.world.submit(member, spec.kind, command, slot)
+        else:
+            slot.resolve(command, None, None)
+
+    def on_answer(self, call: Call) -> None:
+        super().on_answer(call)
+        commit = max((process.node.core.commit for process in self.world.processes()), default=0)
+        for process in self.world.processes():
+            self._lag = max(self._lag, commit - process.node.core.last_index)
+        has_begun = self.world.loop.now >= nanoseconds(self.experiment.show_from_ms)
+        if has_begun and not call.scripted and self._shows("outcomes"):
+            self._show_outcome(call)
+
+    def _show_outcome(self, call: Call) -> None:
+        """Shows a background request if it ends otherwise than the last, or first succeeds after a fault."""
+        succeeds, kind = call.outcome == "ok", "read" if call.words[0] == "GET" else "write"
+        after = len([at_ns for at_ns in self.changes_ns if at_ns <= call.start_ns])
+        is_first_success = succeeds and self.story.first((call.client, after))
+        if self._succeeds.get(call.client) == succeeds and not is_first_success:
+            return
+        self._succeeds[call.client] = succeeds
+        member, took_ms = call.targets[0], (self.world.loop.now - call.start_ns) / MS
+        arrows = [Message(source=call.client, target=member, label=kind)]
+        if call.member:
+            arrows.append(Message(source=member, target=call.client, label="OK" if succeeds else "error"))
+        if succeeds:
+            verb = "answers" if kind == "read" else "acknowledges"
+            text = f"{member} {verb} {call.client}'s {kind} after {took_ms:.0f} ms."
+        elif call.member:
+            text = f"{member} answers {call.client}'s {kind} with an error."
+        else:
+            text = f"{call.client} has waited {took_ms:.0f} ms for {member} to answer a {kind}, and gives up."
+        self.story.add(text, arrows)
+
+    # Members.
+
+    def member(self, name: str) -> Member:
+        node = self._node(name)
+        core = node.core
+        role = "candidate" if core.role == "preCandidate" else core.role
+        caption = f"term {core.term}"
+        if self._shows("logs"):
+            caption = f"log {core.last_index}, commit {core.commit}"
+            caption = caption if core.last_index < 10 else f"log {core.last_index}"
+        elif self._shows("values"):
+            value = plain(node.store.value(b"x"))
+            caption = "no x" if value is None else f"x = {value}"
+        return Member(name=name, role=role, caption=caption, tone=_TONES.get(role, "plain"))
+
+    def opening(self) -> str:
+        if self.world.leader() is None or len(self.names) == 1:
+            return super().opening()
+        return f"{self.resolve('leader')} is the leader. The others are followers."
+
+    def closing(self) -> str:
+        leaders = [each.machine.name for each in self.world.processes() if each.node.core.role == "leader"]
+        if len(leaders) > 1:
+            return f"The run ends while {listed(leaders)} each believe that they lead."
+        return (
+            f"The run ends with {listed(leaders)} as leader." if leaders else "The run ends without a leader."
+        )
+
+    def inject(self, aim: Aim) -> Injected:
+        if aim.fault.kind != "timeout":
+            return super().inject(aim)
+        for member in aim.members:
+            self.world.loop.after(1, self._time_out, member)
+        return Injected(f"The election timer of {listed(aim.members)} runs out.")
+
+    def _time_out(self, name: str) -> None:
+        process = self.world.machines[name].process
+        for _ in range(2 * _ELECTION_TICKS):
+            if process is not None and process.node.core.role == "follower":
+                process.enter(process.node.ticks, 1)
+
+    def on_event(self, event: MemberEvent) -> None:
+        member, term, text = event.member, event.term or 0, ""
+        campaign = facts_of(event, Campaign)
+        if self.fault_ns is not None:
+            self._since_fault.append(event)
+        if campaign is not None and campaign.kind == "preVote":
+            if self.story.first(("pre-vote", member)):
+                text = f"{member} hears no leader, and asks the others whether they would vote for it."
+        elif campaign is not None:
+            if self.story.first(("campaign", member), 2):
+                text = f"{member} becomes a candidate in term {term}, and asks for votes."
+        elif event.type == "LeaderElected":
+            self._leading.add(member)
+            self._latest_won = term
+            text = f"{member} has a majority of the votes, and is the leader of term {term}."
+            if not self._session.id and self._numbers_requests():
+                self.world.loop.after(MS, self._submit, member, [b"SESSION", b"OPEN"], self._session)
+        elif event.type == "RoleChanged" and event.role == "follower" and member in self._leading:
+            self._leading.remove(member)
+            text = f"{member} stops leading."
+        elif event.type == "Started":
+            self._leading.discard(member)
+        if text and self._shows("elections"):
+            self.story.add(text)
+
+    def unpack(self, frame: TraceEvent) -> Sequence[Any]:
+        self._peer_bytes += len(frame.data)
+        return decode_messages(frame.data) if frame.text == str(RAFT_CHANNEL) else ()
+
+    def on_message(self, message: Any, arrow: Message) -> None:
+        topic, label = "", ""
+        round_: int | tuple[str | int, int] | None = None
+        match message:
+            case VoteRequest(pre_vote=False) if self._is_early(message.term):
+                topic, label, round_ = "votes", "a vote request", (message.sender, message.term)
+            case VoteResponse(pre_vote=False) if self._is_early(message.term) and self._shows("votes"):
+                self._show_vote(message, arrow)
+            case Heartbeat() if self._is_first_of_its_kind(message, arrow):
+                topic, label, round_ = "heartbeats", "a heartbeat", (message.term, message.round)
+            case Append(entries=[*_, last]) if not arrow.lost or self.story.first((arrow, last.index)):
+                topic, label, round_ = "appends", f"entry {last.index}", message.term
+            case AppendResponse(rejected=False):
+                topic, label, round_ = "appends", f"“stored {message.index}”", message.term
+        if self._shows(topic):
+            self.story.add_to_round((label, round_), msgspec.structs.replace(arrow, label=label), exchange)
+
+    def _show_vote(self, vote: VoteResponse, arrow: Message) -> None:
+        text = (
+            f"{vote.sender} gives its vote to {vote.to}."
+            if vote.granted
+            else f"{vote.sender} refuses {vote.to} its vote."
+        )
+        arrow = msgspec.structs.replace(arrow, label="yes" if vote.granted else "no")
+        # The picture from before the vote is counted, because winning has a step of its own.
+        self.story.add_at_once(text + " The answer does not arrive." * arrow.lost, [arrow])
+
+    def _is_early(self, term: int) -> bool:
+        """Elections that fail repeat themselves, so only the first are shown in detail."""
+        return term <= self._latest_won + 2
+
+    def _is_first_of_its_kind(self, heartbeat: Heartbeat, arrow: Message) -> bool:
+        return self.story.first((arrow, len(self.changes_ns), heartbeat.term))
+
+    # Facts.
+
+    def facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+        known = [operation for operation in operations if operation.session not in self._settings.strangers]
+        facts = super().facts(known) | counter_facts(known) | foreign_facts(known)
+        facts["lost_writes"] = client_facts([*known, *self._final_reads(known)], None)["lost_writes"]
+        facts |= election_facts(self._since_fault)
+        facts["last_leader"] = "nobody" if self.world.leader() is None else self.resolve("leader")
+        facts["follower_lag"] = self._lag
+        if facts["writes_ok"]:
+            facts["peer_bytes_per_write"] = self._peer_bytes // int(facts["writes_ok"])
+        reads = [operation for operation in known if not operation.is_write]
+        if reads:
+            facts["last_read"] = (reads[-1].result or "nothing") if reads[-1].outcome == "ok" else "no answer"
+        return facts
+
+    def series(self, operations: Sequence[Operation]) -> tuple[Series, ...]:
+        repeats = any(client.repeat for client in self.experiment.clients.values())
+        return (write_rate(operations),) if repeats and self._shows("outcomes") else ()
+
+    def _final_reads(self, operations: Sequence[Operation]) -> list[Operation]:
+        """Reads every written key from the most advanced member, so that a lost write would show."""
+        nodes = [process.node for process in self.world.processes()]
+        if not nodes:
+            return []
+        store = max(nodes, key=lambda node: (node.store.applied_term, node.store.applied_index)).store
+        events, now = [], self.world.loop.now + 1
+        for key in dict.fromkeys(operation.key for operation in operations if operation.f == "write"):
+            value = plain(store.value(str(key).encode()))
+            events.append(Event("audit", "invoke", "read", key, None, now))
+            events.append(Event("audit", "ok", "read", key, value and value.rstrip(), now))
+        return pair_events(events)
+
+    def _shows(self, topic: str) -> bool:
+        return topic in self.experiment.show
+
+    def _node(self, name: str) -> RaftNode:
+        process = self.world.machines[name].process
+        assert process is not None
+        return process.node
+
+    def _numbers_requests(self) -> bool:
+        requests = [request for client in self.experiment.clients.values() for request in client.script]
+        return any("#" in request.send for request in requests)
+
+
+def _unnumbered(words: list[str]) -> list[str]:
+    return words[:-1] if words[-1].startswith("#") else words
+
+
+run = RaftStage.run

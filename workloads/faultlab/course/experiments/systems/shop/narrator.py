@@ -1,0 +1,148 @@
+"""Turns what a shop's members do into steps. It only watches."""
+
+from collections.abc import Collection, Sequence
+from functools import partial
+from typing import Any
+
+from faultlab.contract.facts.shop import Doubt, SagaAction
+from faultlab.contract.shop import Order
+from faultlab.course.run import Message
+from faultlab.runtime.hosted.protocol import Call, CallResult, Event, Ready
+from faultlab.sim.loop import MS, Loop
+from faultlab.systems.shop.messaging.routes import PLACED
+from faultlab.systems.shop.servers.commands import Acknowledge, Delivery, Envelope, Fetch, Publish
+from faultlab.systems.shop.transactions.two_phase_commit import Decision, Prepare, Vote, order_of
+
+from ...storyboard import Storyboard
+from . import words
+
+_BROKER = "broker-0"
+_LATE_NS = 20 * MS
+
+
+class Narrator:
+    """Tells only of the orders in `scripted`; others are background."""
+
+    def __init__(self, story: Storyboard, loop: Loop, show: Collection[str], faulty: Collection[str]) -> None:
+        self._story, self._loop, self._show, self._faulty = story, loop, show, faulty
+        self.scripted: set[str] = set()
+        self._calls: dict[tuple[str, int], Any] = {}
+        """The commands that are under way, by member and number."""
+        self._publishers: dict[str, str] = {}
+        """Who published each message."""
+        self._latest: dict[tuple[str, str], Envelope] = {}
+        """By member and order: the message that it got last, until a step has shown it."""
+        self._tags: dict[int, Envelope] = {}
+        self._first_vote_ns: dict[str, int] = {}
+        self._refusals: dict[object, dict[str, str]] = {}
+        """By round of votes: each no, with its reason."""
+        self._coordinators: dict[str, str] = {}
+        """By order."""
+
+    def on_send(self, member: str, ready: Ready) -> None:
+        """Notes a member's calls, and tells of its events."""
+        for message in ready.messages:
+            if isinstance(message, Call):
+                self._calls[member, message.number] = message.command
+                if isinstance(message.command, Publish):
+                    self._publishers |= {each.id: member for each in message.command.envelopes}
+        for event in ready.events:
+            self._on_event(member, event)
+
+    def on_result(self, member: str, result: CallResult) -> None:
+        """Called before a member learns the result of a call."""
+        command = self._calls.pop((member, result.number), None)
+        if result.error is not None:
+            return
+        if isinstance(command, Fetch) and isinstance(result.result, list):
+            for delivery in result.result:
+                self._delivered(member, delivery)
+        elif isinstance(command, Acknowledge) and self._shows_acknowledgements(member):
+            envelope = self._tags[command.tag]
+            text = f"{member} acknowledges the message, and {_BROKER} deletes it."
+            self._add(envelope.order.id, text, [Message(source=member, target=_BROKER, label="ack")])
+        elif isinstance(command, Publish) and "publishing" in self._show:
+            for envelope in command.envelopes:
+                if envelope.kind == PLACED:
+                    text = f"{member} publishes the event that {envelope.order.id} was placed."
+                    self._add(envelope.order.id, text, [Message(source=member, target=_BROKER, label=PLACED)])
+
+    def on_step(self, member: str, order: Order, result: str) -> None:
+        """Called when a service has committed or refused a local transaction of a saga."""
+        self._add_reaction(member, order.id, words.deed(order, result))
+
+    def on_message(self, message: Any, arrow: Message) -> None:
+        """Shows each phase of two-phase commit as one step."""
+        if not isinstance(message, Prepare | Vote | Decision) or "phases" not in self._show:
+            return
+        order = order_of(message.name)
+        if order not in self.scripted:
+            return
+        if isinstance(message, Vote):
+            self._on_vote(order, message, arrow)
+            return
+        self._coordinators[order] = message.sender
+        verb = "prepare"
+        if isinstance(message, Decision):
+            verb = "commit" if message.refusal is None else "abort"
+
+        def sentence(arrows: Sequence[Message]) -> str:
+            return (
+                f"{message.sender} tells {words.services(each.target for each in arrows)} to {verb} {order}."
+            )
+
+        self._story.add_to_round((verb, order), _labelled(arrow, verb), sentence)
+
+    def _on_vote(self, order: str, vote: Vote, arrow: Message) -> None:
+        """Votes that arrive together share a step, and one that is late gets its own."""
+        first_ns = self._first_vote_ns.setdefault(order, self._loop.now)
+        round_ = (Vote, order, self._loop.now - first_ns > _LATE_NS)
+        refusals = self._refusals.setdefault(round_, {})
+        if vote.refusal is not None:
+            refusals[vote.sender] = vote.refusal
+        labelled = _labelled(arrow, "yes" if vote.refusal is None else "no")
+        self._story.add_to_round(round_, labelled, lambda arrows: words.votes(order, arrows, refusals))
+
+    def _on_event(self, member: str, event: Event) -> None:
+        facts = event.facts
+        if isinstance(facts, Doubt) and facts.order in self._coordinators:
+            coordinator = self._coordinators[facts.order]
+            inquiry = Message(source=member, target=coordinator, label="decision?", lost=True)
+            self._story.add_to_round((Doubt, facts.order), inquiry, partial(words.inquiries, facts.order))
+        elif isinstance(facts, SagaAction) and event.type == "DuplicateIgnored":
+            self._add_reaction(member, facts.order, "does nothing")
+        elif isinstance(facts, SagaAction) and event.type == "StepTimedOut":
+            self._add(facts.order, f"{member} stops waiting for the step {facts.action} of {facts.order}.")
+
+    def _delivered(self, member: str, delivery: Delivery) -> None:
+        envelope = self._tags[delivery.number] = delivery.envelope
+        if self._shows_acknowledgements(member):
+            text = f'{_BROKER} delivers the message "{envelope.kind}" about {envelope.order.id} to {member}.'
+            self._add(envelope.order.id, text, [Message(source=_BROKER, target=member, label=envelope.kind)])
+        else:
+            self._latest[member, envelope.order.id] = envelope
+
+    def _add_reaction(self, member: str, order: str, deed: str) -> None:
+        """One step shows a message's way through the broker, and what its recipient does."""
+        envelope = self._latest.pop((member, order), None)
+        if envelope is None:
+            self._add(order, f"{member} {deed}.")
+            return
+        publisher, kind = self._publishers[envelope.id], envelope.kind
+        noun = "command" if publisher.startswith("coordinator") else "event"
+        arrows = [
+            Message(source=publisher, target=_BROKER, label=kind),
+            Message(source=_BROKER, target=member, label=kind),
+        ]
+        self._add(order, f'{member} gets the {noun} "{kind}" from {publisher}, and {deed}.', arrows)
+
+    def _shows_acknowledgements(self, member: str) -> bool:
+        return "acknowledgements" in self._show and member in self._faulty
+
+    def _add(self, order: str, text: str, arrows: Sequence[Message] = ()) -> None:
+        if order in self.scripted:
+            self._story.add(text, arrows)
+
+
+def _labelled(arrow: Message, label: str) -> Message:
+    return Message(source=arrow.source, target=arrow.target, label=label, lost=arrow.lost)

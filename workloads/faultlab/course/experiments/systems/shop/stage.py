@@ -1,0 +1,286 @@
+"""Runs the shop's real members, with a narrator beside each."""
+
+from collections.abc import Callable, Mapping, Sequence
+from itertools import pairwise
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from faultlab.checker.books import Audit
+from faultlab.contract.shop import SERVICES, Order
+from faultlab.course.facts import shop as shop_facts
+from faultlab.course.run import Member, Message, Run, Step, Value
+from faultlab.course.texts import duration
+from faultlab.history.operations import Operation
+from faultlab.runtime.hosted import protocol
+from faultlab.systems.shop import member as shop
+from faultlab.systems.shop.projector import Projector
+from faultlab.systems.shop.servers.commands import Delivery, Envelope
+from faultlab.systems.shop.simulation import SIMULATED, read_books
+from faultlab.systems.shop.system import SYSTEM, add_role
+from faultlab.systems.shop.transactions.two_phase_commit import order_of
+from faultlab.systems.shop.work_log import WorkLog
+
+from ...clients import Call
+from ...experiment import Experiment
+from ...hosted import HostedStage
+from ...storyboard import Picture, listed
+from . import words
+from .narrator import Narrator
+
+
+class _NarratedWork(WorkLog):
+    def __init__(self, on_step: Callable[[Order, str], None]) -> None:
+        super().__init__()
+        self._on_step = on_step
+
+    def step(self, order: Order, result: str) -> None:
+        self._on_step(order, result)
+
+
+class _NarratedMember(shop.Member):
+    stage: "ShopStage"
+
+    def step(self, message: protocol.Message) -> None:
+        if isinstance(message, protocol.CallResult):
+            self.stage.narrator.on_result(self.name, message)
+        super().step(message)
+
+    def ready(self) -> protocol.Ready:
+        ready = super().ready()
+        self.stage.on_send(self.name, ready)
+        return ready
+
+
+class _NarratedProjector(Projector):
+    def __init__(self, member: _NarratedMember) -> None:
+        super().__init__(member)
+        self._host = member
+
+    async def handle(self, delivery: Delivery) -> None:
+        member, order = self._host, delivery.envelope.order.id
+        mails = member.table.get(order, 0)
+        await super().handle(delivery)
+        member.stage.on_applied(member.name, delivery, mailed=member.table.get(order, 0) > mails)
+
+    async def _read(self, customer: str, unseen: list[str], limit: int) -> dict[str, str]:
+        member = self._host
+        missing = [order for order in unseen if order not in self.model.get(customer, {})]
+        asked_ms, waits = member.tasks.now_ms, bool(missing) and member.settings.wait_for_position
+        if waits:
+            member.stage.on_read_held(member.name, missing)
+        states = await super()._read(customer, unseen, limit)
+        member.stage.on_read_answered(member.name, member.tasks.now_ms - asked_ms if waits else None)
+        return states
+
+
+def _before_crash(step: Step, following: Step) -> Step:
+    """A crash at a moment comes in the same instant as the step before it, which is to show the member up."""
+    members = list(step.members)
+    for place, member in enumerate(members):
+        if following.text == f"{member.name} crashes.":
+            members[place] = replace(member, state="up")
+    return replace(step, members=tuple(members))
+
+
+class ShopStage(HostedStage):
+    """The package's docstring has the words of `show`."""
+
+    simulated = SIMULATED._replace(system=SYSTEM)
+    topics = ("phases", "publishing", "acknowledgements", "model")
+
+    def __init__(self, experiment: Experiment, seed: int) -> None:
+        databases = {f"{service}-db": 1 for service in SERVICES}
+        members = {
+            **dict.fromkeys(SERVICES, 1),
+            **dict.fromkeys(SYSTEM.optional_roles, 0),
+            **experiment.members,
+            **databases,
+        }
+        super().__init__(replace(experiment, members=members), seed)
+        self._faulty = {
+            name for fault in experiment.faults.values() for name in (*fault.members, *fault.others)
+        }
+        self.narrator = Narrator(self.story, self.world.loop, experiment.show, self._faulty)
+        self._projectors: dict[str, Projector] = {}
+        self._customers: list[str] = []
+        self._operations: list[Operation] = []
+        self._reports: list[shop_facts.Report] = []
+        self._models: list[shop_facts.ModelState] = []
+
+    def create(self, role: str, context: protocol.MemberContext, durable: Any) -> protocol.Protocol:
+        member = _NarratedMember(context, durable)
+        member.stage = self
+        member.work = _NarratedWork(lambda order, result: self.narrator.on_step(member.name, order, result))
+        if role == "projector":
+            self._projectors[member.name] = _NarratedProjector(member)
+        else:
+            add_role(member, role)
+        member.tasks.run()
+        return member
+
+    def play(self) -> Run:
+        run = super().play()
+        steps = [_before_crash(step, following) for step, following in pairwise(run.steps)]
+        return replace(run, steps=(*steps, run.steps[-1]))
+
+    def opening(self) -> str:
+        return (
+            "The shop is open. Each service has a database of its own, and its caption says what that holds."
+        )
+
+    def closing(self) -> str:
+        rows = {row.id: row.state for audit in self._audits() for row in audit.books.orders}
+        scripted = {order: state for order, state in sorted(rows.items()) if order in self.narrator.scripted}
+        return f"The run ends. The orders service has {words.states(scripted)}."
+
+    def on_send(self, member: str, ready: protocol.Ready) -> None:
+        """Called with each output of a member."""
+        for event in ready.events:
+            if event.facts is not None:
+                self._reports.append(shop_facts.Report(self.world.loop.now, event.type, event.facts))
+        self.narrator.on_send(member, ready)
+
+    def on_message(self, message: Any, arrow: Message) -> None:
+        self.narrator.on_message(message, arrow)
+
+    def on_applied(self, name: str, delivery: Delivery, *, mailed: bool) -> None:
+        """Called when a projector has applied an event."""
+        model, position = self._model(name), delivery.number + 1
+        # In a queue a message has no position, only a number for its acknowledgement.
+        is_log = self.world.settings.messages == "log"
+        if is_log and name == min(self._projectors):
+            self._models.append(shop_facts.ModelState(self._projectors[name], position, model))
+        if "model" in self.experiment.show:
+            order, kind = delivery.envelope.order, delivery.envelope.kind
+            event = f"event {position}" if is_log else f"an event about {order.id}"
+            text = f"{name} applies {event}. Its read model now has {words.states(model)}."
+            if mailed:
+                text += f" It mails a confirmation to {order.customer}."
+            self.story.add(text, [Message(source="broker-0", target=name, label=kind)])
+
+    def on_read_held(self, name: str, missing: Sequence[str]) -> None:
+        """Called when a projector makes a read wait for these orders."""
+        if "model" in self.experiment.show:
+            text = f"{name} gets the question. It does not have {listed(missing)} yet, and holds it back."
+            self.story.add(text, [Message(source="orders-0", target=name, label="her orders?")])
+
+    def on_read_answered(self, name: str, held_ms: float | None) -> None:
+        """Called when a projector answers a read."""
+        if "model" in self.experiment.show:
+            when = "at once" if held_ms is None else f"after holding it back for {duration(held_ms)}"
+            text = f"{name} answers the question from its read model, {when}."
+            self.story.add(text, [Message(source=name, target="orders-0", label="her orders")])
+
+    def on_request(self, call: Call) -> None:
+        command, customer, *arguments = call.words
+        if customer not in self._customers:
+            self._customers.append(customer)
+        if not call.scripted:
+            return
+        if command == "ORDER":
+            self.narrator.scripted.add(arguments[0])
+        label = "my orders?" if command == "ORDERS" else " ".join((command.lower(), *arguments[:2]))
+        arrow = Message(source=call.client, target=call.targets[0], label=label)
+        self.story.add(words.request(call.client, call.words), [arrow])
+
+    def on_answer(self, call: Call) -> None:
+        operation = self._operation(call)
+        self._operations.append(operation)
+        if isinstance(operation.result, dict):
+            call.result = words.states(operation.result)  # The client's caption shows it.
+        if not call.scripted:
+            return
+        if not call.member:
+            self.story.add(f"{call.client} gets no answer in time, and gives up.")
+            return
+        if call.outcome != "ok":
+            arrow = Message(source=call.member, target=call.client, label="error")
+            self.story.add(words.failure(call.client, call.result), [arrow])
+            return
+        about = f" about {call.words[2]}" if operation.f != "read" and len(call.words) > 2 else ""
+        arrow = Message(source=call.member, target=call.client, label=call.result.partition(",")[0])
+        self.story.add(f"{call.member} answers {call.client}{about}: {call.result}.", [arrow])
+
+    def member(self, name: str) -> Member:
+        role = self.world.roles[name]
+        if role in SERVICES:
+            if prepared := self._fake(f"{role}-db-0").prepared:
+                caption = f"{', '.join(map(order_of, prepared))} prepared"
+                return Member(name=name, role="service", caption=caption, tone="warn")
+            return Member(name=name, role="service", caption=words.holdings(role, self._audits()))
+        if role == "coordinator":
+            return Member(name=name, role=role, caption=self._log_of(name), tone="main")
+        if role == "projector":
+            latest = dict(list(self._model(name).items())[-1:])
+            return Member(name=name, role=role, caption=words.states(latest))
+        return Member(name=name, role=role if role == "broker" else "database")
+
+    def facts(self, operations: Sequence[Operation]) -> dict[str, Value]:
+        del operations  # The general history lacks the errors, and has a read's result as text.
+        facts = shop_facts.request_facts(self._operations, self.fault_ns)
+        facts |= shop_facts.book_facts(self._audits(), self._operations, self.fault_ns)
+        facts |= shop_facts.report_facts(self._reports) | shop_facts.replay_facts(self._models)
+        if self._projectors:
+            rows = [row for audit in self._audits() for row in audit.books.orders]
+            models = [self._model(name) for name in self._projectors]
+            facts["orders_accepted"] = len(rows)
+            facts["orders_misread"] = sum(
+                any(each.get(row.id) != row.state for each in models) for row in rows
+            )
+        if self.fault_ns is not None:
+            facts["fault_s"] = (self.fault_ns[1] - self.fault_ns[0]) / 1e9
+        return facts
+
+    def _picture(self) -> Picture:
+        """A service's database outlives its crash, and so does its caption."""
+        members, cut = super()._picture()
+        drawn = []
+        for each in members:
+            role = self.world.roles.get(each.name, "")
+            if each.state == "down" and role in SERVICES:
+                drawn.append(replace(self.member(each.name), state="down"))
+            elif not role.endswith("-db") or each.name in self._faulty:
+                drawn.append(each)
+        return tuple(drawn), cut
+
+    def _operation(self, call: Call) -> Operation:
+        """A request as the lab's load records it."""
+        command, customer, *arguments = call.words
+        succeeded, is_read = call.outcome == "ok", command == "ORDERS"
+        result = call.result if succeeded else None
+        return Operation(
+            index=len(self._operations) + 1,
+            process=call.client,
+            f="read" if is_read else command.lower(),
+            key=customer,
+            value=arguments if is_read else {"order": arguments[0] if arguments else ""},
+            result=msgspec.json.decode(call.result) if succeeded and is_read else result,
+            outcome="ok" if succeeded else "info",
+            start=call.start_ns,
+            end=self.world.loop.now if succeeded else None,
+            error=None if succeeded else call.result,
+        )
+
+    def _log_of(self, coordinator: str) -> str:
+        rows: Mapping[str, Envelope] = self.protocols[coordinator].table
+        if not rows:
+            return "log: empty"
+        latest = list(rows.values())[-1]
+        if self.world.settings.transactions == "saga":
+            return f"{latest.order.id}: {latest.kind}"
+        return f"log: commit {latest.order.id}"
+
+    def _model(self, projector: str) -> dict[str, str]:
+        by_customer = self._projectors[projector].model
+        return {order: state for states in by_customer.values() for order, state in states.items()}
+
+    def _fake(self, name: str) -> Any:
+        return self.world.final_states()[name].fake
+
+    def _audits(self) -> list[Audit]:
+        if not all(self._fake(f"{service}-db-0").installed for service in SERVICES):
+            return []
+        states, settings = self.world.final_states(), self.world.settings
+        return [Audit(customer, read_books(states, settings, customer)) for customer in self._customers]

@@ -1,0 +1,117 @@
+"""The sentences and captions of a shop's run."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final
+
+from faultlab.checker.books import Audit
+from faultlab.contract.shop import LOCKED, SERVICES, Order
+from faultlab.course.run import Message
+from faultlab.systems.shop.servers import commands
+
+from ...storyboard import listed
+
+_DEEDS: Final = {
+    "pending": "stores {id} as pending",
+    "reserved": "reserves {goods} for {id}",
+    "outOfStock": "has no {item} for {id}",
+    "released": "releases the reservation of {id}",
+    "charged": "charges {customer} ${price} for {id}",
+    "declined": "declines the payment of ${price} for {id}",
+    "refunded": "refunds {id}",
+    "shipped": "ships a parcel for {id}",
+    "undeliverable": "cannot fit {id} into a parcel",
+    "recalled": "recalls the parcel of {id}",
+}
+_REFUSALS: Final = {
+    commands.LOCKED: "a row that it needs is locked",
+    "declined": "the payment is declined",
+    "outOfStock": "the item is sold out",
+    "undeliverable": "it fits into no parcel",
+}
+
+
+def counted(number: int, noun: str) -> str:
+    """`1 lamp`, `2 lamps`."""
+    return f"{number} {noun}{'' if number == 1 else 's'}"
+
+
+def services(names: Iterable[str]) -> str:
+    """Some participants by name, or `all four services`."""
+    names = sorted(names)
+    return "all four services" if len(names) == len(SERVICES) else listed(names)
+
+
+def _opening(names: Iterable[str]) -> str:
+    return services(names).replace("all four", "All four")
+
+
+def inquiries(order: str, arrows: Sequence[Message]) -> str:
+    """Participants ask their coordinator in vain."""
+    asking = _opening(arrow.source for arrow in arrows)
+    return f"{asking} asked {arrows[0].target} for the decision on {order}, and got no answer."
+
+
+def deed(order: Order, result: str) -> str:
+    """A local transaction, as the predicate of a sentence."""
+    return _DEEDS.get(result, "marks {id} as {result}").format(
+        id=order.id,
+        customer=order.customer,
+        item=order.item,
+        goods=counted(order.units, order.item),
+        price=order.price,
+        result=result,
+    )
+
+
+def request(client: str, words: Sequence[str]) -> str:
+    """What a customer asks for."""
+    match words:
+        case ["ORDER", _, order, item, units]:
+            goods = f"{units} {item}{'' if units == '1' else 's'}"
+            return f"{client} orders {goods}. The order is called {order}."
+        case ["CANCEL", _, order]:
+            return f"{client} cancels {order}."
+        case ["ORDERS", customer, *_]:
+            whose = "her" if client == customer else f"{customer}'s"
+            return f"{client} asks for the list of {whose} orders."
+    return f"{client} sends {' '.join(words)}."
+
+
+def failure(client: str, error: str) -> str:
+    """What an error tells a customer."""
+    if LOCKED in error:
+        return f"{client}'s request fails: a row that it needs is locked."
+    if error.startswith("-UNKNOWN"):
+        return f"{client}'s request ends with an error that does not say whether it took effect."
+    return f"{client}'s request is refused."
+
+
+def states(orders: Mapping[str, str]) -> str:
+    """`o1 confirmed, o2 pending`."""
+    return ", ".join(f"{order} {state}" for order, state in orders.items()) or "no orders"
+
+
+def votes(order: str, arrows: Sequence[Message], refusals: Mapping[str, str]) -> str:
+    """The votes so far; `refusals` has the reason of each no."""
+    sentences = []
+    if ayes := sorted(arrow.source for arrow in arrows if arrow.source not in refusals):
+        sentences.append(f"{_opening(ayes)} {'votes' if len(ayes) == 1 else 'vote'} yes on {order}.")
+    for voter, refusal in refusals.items():
+        reason = f": {_REFUSALS[refusal]}" if refusal in _REFUSALS else ""
+        sentences.append(f"{voter} votes no{reason}.")
+    return " ".join(sentences)
+
+
+def holdings(service: str, audits: Sequence[Audit]) -> str:
+    """What a service's database has committed, for all customers."""
+    if service == "inventory":
+        return f"{audits[0].books.units_taken if audits else 0} reserved"
+    if service == "payments":
+        return f"${sum(audit.books.spent for audit in audits)} charged"
+    if service == "shipping":
+        return counted(
+            sum(audit.net(order, "shipped") for audit in audits for order in audit.prices), "parcel"
+        )
+    rows = [row for audit in audits for row in audit.books.orders]
+    latest = max(rows, key=lambda row: row.changed_us, default=None)
+    return states({latest.id: latest.state} if latest else {})

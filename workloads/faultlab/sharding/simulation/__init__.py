@@ -1,9 +1,0 @@
-"""Deterministic simulation of a sharded store that moves ranges under faults."""
-
-from faultlab.sharding.store.rules import RULES
-from faultlab.sim.simulation import Simulation
-
-from .case import ShardsCase, case_of, run_seed
-from .marks import MARKS
-
-SIMULATION = Simulation("shards", run_seed, case_of, ShardsCase, MARKS, RULES)

@@ -1,0 +1,221 @@
+"""One client of a lock: acquire, enter, write, work, leave, release, over and over.
+
+Between its last check of its lease and its write it raises SIGWINCH, which is ignored. A tracer sees it, and
+can hold the client exactly there: at the one place where no check of its own can help it.
+"""
+
+import signal
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+
+from faultlab.contract.locks import CONTENTS, LOST, WAIT, LockersConfig, Verdicts
+from faultlab.locks import Busy, Hold, Locker, LockError, Lost
+from faultlab.locks.lease_renewal import KeptHold
+from faultlab.locks.servers import Servers
+from faultlab.systems.locks.clients.record import Recorder
+from faultlab.systems.locks.clients.time_slots import TimeSlots
+
+MARK: Final = getattr(signal, "SIGWINCH", None)
+"""A signal that every process ignores by default."""
+WAIT_S: Final = 1.0
+"""The time limit of one acquisition attempt, after which the client checks for shutdown."""
+POLL_S: Final = 0.05
+"""How often a working client checks for shutdown."""
+GUARD_TIMEOUT_S: Final = 30.0
+"""Generous, because late writes are exactly what the comparison is meant to observe."""
+NOTICE: Final = 0.05
+"""The share of the lease that is left when a client is notified of a failed renewal, so it can leave."""
+PAUSE_S: Final = 0.05
+"""The pause after an unanswered attempt."""
+
+
+class Client:
+    """A lock client with its own thread and connections."""
+
+    def __init__(
+        self,
+        number: int,
+        config: LockersConfig,
+        make: Callable[[], Locker],
+        guard: Callable[[float], Servers],
+        recorder: Recorder,
+        stopping: threading.Event,
+    ) -> None:
+        self.number = number
+        self.hold: Hold | None = None
+        """The current hold."""
+        self._config = config
+        self._lease_s = config.lease_ms / 1000
+        # A timeout loses the queue position, so wait twice as long as a round of all clients takes.
+        self._wait_s = min(8 * WAIT_S, max(WAIT_S, 2 * config.clients * (config.work_ms + 10) / 1000))
+        self._turns = TimeSlots(config.steps, config.step_ms / 1000, config.turn, config.locks)
+        self._make = make
+        self._guard = guard(GUARD_TIMEOUT_S)
+        self._news = guard(self._lease_s / 10)
+        self._ahead_s: float | None = None
+        """A lower bound on how far the guard's clock is ahead of ours."""
+        self._recorder = recorder
+        self._stopping = stopping
+        self._holds = 0
+
+    def run(self) -> None:
+        """Runs until stopped, then releases any lock that it holds."""
+        self._stopping.wait(self._config.after_ms / 1000)
+        with self._make() as locker:
+            if self._turns.steps:
+                self._warm_up(locker)
+            while not self._stopping.is_set():
+                crowd, left_s = self._turns.at(time.time(), self.number)
+                if self._turns.steps and self.number >= crowd:
+                    self._stopping.wait(left_s)
+                    continue
+                hold = self._acquire(locker, crowd or None, min(self._wait_s, left_s))
+                if hold is not None:
+                    self._work(locker, hold)
+                    self._stopping.wait(self._config.rest_ms / 1000)
+                elif self._turns.steps:  # a step is probably ending, so do not retry at once
+                    self._stopping.wait(PAUSE_S)
+        if self._recorder.ends() == self._config.clients:
+            self._read()
+        self._guard.close()
+        self._news.close()
+
+    def _read(self) -> None:
+        """Reads the final result of all writes."""
+        attempt = self._recorder.begin(self.number, CONTENTS)
+        (answer,) = self._guard.ask("CONTENTS", self._config.backend)
+        if isinstance(answer, bytes):
+            attempt.end("ok", msgspec.json.decode(answer))
+        else:
+            attempt.end("fail", error=str(answer))
+
+    def _warm_up(self, locker: Locker) -> None:
+        """Takes an uncontended lock, so that the first step does not measure connection setup."""
+        with suppress(LockError):
+            locker.release(locker.acquire(f"{self._config.name}/{self.number}", self._lease_s, WAIT_S))
+        self._recorder.is_ready()
+
+    def _acquire(self, locker: Locker, crowd: int | None, wait_s: float) -> Hold | None:
+        """Makes one attempt. `crowd` is the current number of contenders, if that varies."""
+        attempt = self._recorder.begin(self.number, "acquire", crowd)
+        try:
+            hold = self._await(locker, wait_s)
+        except Busy as error:
+            attempt.end("fail", error=str(error))
+            return None
+        except LockError as error:
+            attempt.end("info", error=str(error))
+            self._stopping.wait(PAUSE_S)
+            return None
+        self._holds += 1
+        # A delayed reply may arrive after the lease has expired.
+        attempt.end("ok", [self._name, hold.token], at=min(time.monotonic(), hold.valid_until))
+        return hold
+
+    def _await(self, locker: Locker, wait_s: float) -> Hold:
+        """Waits for the lock, like `Locker.acquire`. Wake-ups are recorded as a separate operation that spans
+        the wait, because they cost the servers work whatever the outcome."""
+        began, looks = time.monotonic(), locker.looks
+        try:
+            return locker.acquire(self._config.backend, self._lease_s, wait_s)
+        finally:
+            wakes = locker.looks - looks - 1
+            if wakes > 0:
+                self._recorder.begin(self.number, WAIT, at=began).end("ok", wakes)
+
+    @property
+    def _name(self) -> str:
+        """Returns the name of the current hold, unique within the comparison."""
+        return f"{self._config.name}/{self.number}-{self._holds}"
+
+    def _work(self, locker: Locker, hold: Hold) -> None:
+        """Runs the critical section."""
+        self.hold = hold
+        over = threading.Event()
+        token = "" if hold.token is None else str(hold.token)
+        self._notify_guard("enter", "ENTER", token, self._until_ms(hold))
+        if self._config.extend:
+            name = self._name
+
+            def lose(_why: str) -> None:
+                over.set()
+                self._recorder.begin(self.number, LOST, name).end("ok", [name])
+
+            with KeptHold(
+                locker,
+                hold,
+                self._lease_s,
+                lose,
+                notice_s=self._lease_s * NOTICE,
+                at_most_s=self._config.work_ms / 1000 + self._lease_s,
+                on_extended=self._extended,
+            ) as kept:
+                self._write(lambda: kept.hold.valid_until, over)
+                self._stay(over)
+            hold = kept.hold
+        else:
+            self._write(lambda: hold.valid_until, over)
+            self._stay(over)
+        left_at = time.monotonic()
+        self._guard.ask("LEAVE", self._config.backend, self._name)
+        self._release(locker, hold, left_at)
+        self.hold = None
+
+    def _stay(self, over: threading.Event) -> None:
+        """Stays in the critical section until the work is done or has to stop."""
+        until = time.monotonic() + self._config.work_ms / 1000
+        while not self._stopping.is_set() and (left_s := until - time.monotonic()) > 0:
+            if over.wait(min(left_s, POLL_S)):
+                return
+
+    def _write(self, valid_until: Callable[[], float], over: threading.Event) -> None:
+        """Writes to what the lock protects, unless it is known to be lost."""
+        if over.is_set() or time.monotonic() >= valid_until():
+            return
+        if MARK is not None:
+            signal.pthread_kill(threading.get_ident(), MARK)
+        self._notify_guard("guarded", "WRITE", self._name)
+
+    def _notify_guard(self, f: str, command: str, *args: str | int) -> None:
+        """Tells the guard of the present hold, and records it."""
+        attempt = self._recorder.begin(self.number, f, self._name)
+        (answer,) = self._guard.ask(command, self._config.backend, self._name, *args)
+        if isinstance(answer, Exception):
+            attempt.end("info", error=str(answer) or type(answer).__name__)
+        else:
+            verdicts = Verdicts(*map(bool, answer)) if isinstance(answer, list) else ()
+            attempt.end("ok", [self._name, *verdicts])
+
+    def _until_ms(self, hold: Hold) -> int:
+        """Returns a lower bound of the lease's end on the guard's clock, so that the guard never counts an
+        expired hold as valid."""
+        if self._ahead_s is None:
+            (now_ms,) = self._guard.ask("CLOCK")
+            if not isinstance(now_ms, int):
+                return 0
+            self._ahead_s = now_ms / 1000 - time.monotonic()
+        return int((hold.valid_until + self._ahead_s) * 1000)
+
+    def _extended(self, hold: Hold) -> None:
+        """Reports a renewal; runs in the renewing thread, and so uses its own connection."""
+        if self._ahead_s is not None:
+            self._news.ask("EXTEND", self._config.backend, self._name, self._until_ms(hold))
+
+    def _release(self, locker: Locker, hold: Hold, left_at: float) -> None:
+        """Releases the lock. The hold ends at `left_at`, or when its lease expired."""
+        value = [self._name, hold.token]
+        over = time.monotonic() >= hold.valid_until
+        began = min(left_at, hold.valid_until)
+        release = self._recorder.begin(self.number, "release", value, at=began)
+        try:
+            locker.release(hold)
+            release.end("ok", value, at=hold.valid_until if over else None)
+        except LockError as error:
+            # Either way nobody relies on it beyond its lease.
+            self._recorder.lost += isinstance(error, Lost)
+            release.end("ok", value, at=min(hold.valid_until, time.monotonic()), error=str(error))

@@ -1,0 +1,206 @@
+"""The lock clients' process: threads, ports and shutdown."""
+
+import asyncio
+import functools
+import importlib
+import logging
+import secrets
+import threading
+import time
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from faultlab import __version__
+from faultlab.contract.addresses import listen_host
+from faultlab.contract.load import LoadStatus
+from faultlab.contract.locks import Holding, LockersConfig, LockersStatus
+from faultlab.contract.member import MemberEvent
+from faultlab.locks import LockError, locker
+from faultlab.locks.servers import Servers
+from faultlab.runtime.clock import SystemClock
+from faultlab.runtime.errors import ConfigError, ListenError
+from faultlab.runtime.events import EventRing
+from faultlab.systems.locks.clients.client import Client
+from faultlab.systems.locks.clients.record import Recorder
+
+# aiohttp is imported where it is used, to save start-up time.
+if TYPE_CHECKING:
+    from aiohttp import web
+
+    from faultlab.runtime.admin import Action, AdminServer
+
+log = logging.getLogger("faultlab.lock_clients")
+
+MAX_CLIENTS: Final = 500
+STOPS_WITHIN_S: Final = 10.0
+
+
+class Lockers:
+    """Runs the clients of one lock; the admin port's `Observed`."""
+
+    def __init__(self, config: LockersConfig, listen: str, admin_port: int, load_port: int) -> None:
+        """Raises ConfigError for an invalid configuration."""
+        self._config, self._listen, self._ports = config, listen, (admin_port, load_port)
+        self._clock = SystemClock()
+        self._started_at = self._clock.wall_time()
+        self._guard = _guard_address(config)
+        if not 1 <= config.clients <= MAX_CLIENTS:
+            raise ConfigError(f"clients: {config.clients}; there must be 1 to {MAX_CLIENTS}")
+        try:
+            self._make().close()
+        except LockError as error:
+            raise ConfigError(f"url: {error}") from error
+        self.incarnation = secrets.token_hex(8)
+        self.events: EventRing[MemberEvent] = EventRing()
+        self.actions: Mapping[str, Action] = {}
+        self.proof = None
+        self._recorder = Recorder(config.backend, config.name, time.monotonic_ns())
+        self._stopping = threading.Event()
+        self._clients = [
+            Client(
+                number,
+                config,
+                self._make,
+                functools.partial(Servers, [self._guard]),
+                self._recorder,
+                self._stopping,
+            )
+            for number in range(config.clients)
+        ]
+        self._threads = [
+            threading.Thread(target=client.run, name=f"client {client.number}", daemon=True)
+            for client in self._clients
+        ]
+        self._admin: AdminServer[MemberEvent] | None = None
+        self._runner: web.AppRunner | None = None
+
+    def _make(self) -> Any:
+        return locker(self._config.url, self._config.lease_ms / 1000)
+
+    async def start(self) -> None:
+        """Opens the ports and starts the clients; raises ListenError."""
+        admin = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.admin")
+        self._admin = admin.AdminServer(self)
+        await self._admin.start(self._listen, self._ports[0])
+        await self._serve_history()
+        for thread in self._threads:
+            thread.start()
+        log.info("%d clients of %s", self._config.clients, self._config.backend)
+
+    async def hand_over(self) -> None:
+        """Makes the clients release their locks."""
+        self._stopping.set()
+        await asyncio.to_thread(self._join)
+
+    async def stop(self) -> None:
+        """Closes the ports."""
+        self._stopping.set()
+        if self._runner is not None:
+            await self._runner.cleanup()
+        if self._admin is not None:
+            await self._admin.stop()
+
+    def status(self) -> LockersStatus:
+        """Returns the document served at `/status`."""
+        config, recorder = self._config, self._recorder
+        held = [(client.number, client.hold) for client in self._clients]
+        return LockersStatus(
+            system="locks",
+            member=config.name,
+            version=__version__,
+            role="client",
+            ready=self.not_ready() is None,
+            started_at=self._started_at,
+            backend=config.backend,
+            holds=recorder.holds,
+            refused=recorder.refused,
+            unsure=recorder.unsure,
+            lost=recorder.lost,
+            holding=tuple(Holding(number, hold.secret[:8], hold.token) for number, hold in held if hold),
+            acquire_p50_ms=recorder.percentile_ms(0.5),
+            acquire_p99_ms=recorder.percentile_ms(0.99),
+        )
+
+    def not_ready(self) -> str | None:
+        """Returns why the process is not ready, or None if it is."""
+        return None if any(thread.is_alive() for thread in self._threads) else "no client is at work"
+
+    async def metrics(self) -> bytes:
+        """Renders the Prometheus metrics."""
+        metrics = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.metrics")
+        recorder = self._recorder
+        counters = {
+            "holds": ("Completed holds.", recorder.holds),
+            "holds_lost": ("Holds whose lease expired before they were released.", recorder.lost),
+            "acquisitions_refused": ("Attempts that found the lock held.", recorder.refused),
+            "acquisitions_unsure": ("Attempts with an unknown outcome.", recorder.unsure),
+        }
+        waits = ("How long a client that got the lock had waited for it.", "", {"": [recorder.acquisitions]})
+        rendered: bytes = metrics.render({}, counters, {}, {"acquisition_seconds": waits})
+        return rendered
+
+    async def _serve_history(self) -> None:
+        """Serves the routes of a load pod, so that a run collects this history in the same way."""
+        from aiohttp import web
+
+        app = web.Application()
+        app.router.add_get("/faultlab/status", self._load_status)
+        app.router.add_post("/faultlab/finish", self._finish)
+        app.router.add_get("/faultlab/history", self._history)
+        self._runner = web.AppRunner(app, access_log=None, handle_signals=False, shutdown_timeout=0.2)
+        await self._runner.setup()
+        try:
+            await web.TCPSite(self._runner, listen_host(self._listen), self._ports[1]).start()
+        except OSError as error:
+            raise ListenError(f"cannot listen on port {self._ports[1]}: {error.strerror}") from error
+
+    async def _load_status(self, _request: "web.Request") -> "web.Response":
+        from aiohttp import web
+
+        return web.Response(body=msgspec.json.encode(self.load_status()), content_type="application/json")
+
+    async def _finish(self, _request: "web.Request") -> "web.Response":
+        from aiohttp import web
+
+        self._stopping.set()
+        return web.Response(status=202, text="{}")
+
+    async def _history(self, _request: "web.Request") -> "web.Response":
+        from aiohttp import web
+
+        lines = await asyncio.to_thread(self._recorder.history)
+        return web.Response(body=b"".join(lines), content_type="application/x-ndjson")
+
+    def load_status(self) -> LoadStatus:
+        """Returns the status in the format of a load pod."""
+        recorder, totals = self._recorder, self._recorder.totals
+        at_work = any(thread.is_alive() for thread in self._threads)
+        phase = ("finishing" if at_work else "finished") if self._stopping.is_set() else "running"
+        return LoadStatus(
+            name=self._config.name,
+            phase=phase,  # type: ignore[arg-type]
+            ok=totals["ok"],
+            fail=totals["fail"],
+            info=totals["info"],
+            missed=recorder.missed,
+            users=self._config.clients,
+            window=recorder.window(),
+            monotonic_ns=time.monotonic_ns(),
+            wall_time=self._clock.wall_time(),
+            started_at_monotonic_ns=recorder.start_ns,
+            running_since_monotonic_ns=recorder.first_completion_ns,
+        )
+
+    def _join(self) -> None:
+        deadline = time.monotonic() + STOPS_WITHIN_S
+        for thread in self._threads:
+            thread.join(max(0.0, deadline - time.monotonic()))
+
+
+def _guard_address(config: LockersConfig) -> tuple[str, int]:
+    host, _, port = config.guard.rpartition(":")
+    if not host or not port.isdigit():
+        raise ConfigError(f"guard: {config.guard!r} is no address; write HOST:PORT")
+    return host.strip("[]"), int(port)

@@ -1,0 +1,45 @@
+"""The guard, as its host knows it."""
+
+from faultlab.runtime.hosted.protocol import Answer
+from faultlab.runtime.hosted.system import Command, HostedSystem
+from faultlab.runtime.resp.handler import CommandSpec, Kind
+from faultlab.systems.locks.critical_section.protocol import Guard, Nothing
+
+GUARD = ("guard",)
+
+SYSTEM = HostedSystem(
+    name="guard",
+    roles={"guard": Guard},
+    first=Nothing(),
+    messages=Answer,
+    commands={
+        "ENTER": Command(
+            CommandSpec(
+                "enter",
+                5,
+                Kind.WRITE,
+                "LOCK HOLD TOKEN UNTIL_MS: the hold begins, and its lease ends then; TOKEN may be empty.",
+            ),
+            GUARD,
+        ),
+        "WRITE": Command(
+            CommandSpec(
+                "write", 4, Kind.WRITE, "LOCK HOLD VALUE: 1 or 0 for the open and for the fenced register."
+            ),
+            GUARD,
+        ),
+        "EXTEND": Command(
+            CommandSpec("extend", 4, Kind.WRITE, "LOCK HOLD UNTIL_MS: the hold's lease ends later."), GUARD
+        ),
+        "CLOCK": Command(
+            CommandSpec("clock", 1, Kind.READ, "The guard's clock in ms, by which leases end."), GUARD
+        ),
+        "LEAVE": Command(CommandSpec("leave", 3, Kind.WRITE, "LOCK HOLD: the hold is over."), GUARD),
+        "CONTENTS": Command(
+            CommandSpec("contents", 2, Kind.READ, "LOCK: both registers and their ledgers, as JSON."), GUARD
+        ),
+        "COUNTS": Command(CommandSpec("counts", 1, Kind.READ, "What was seen of each lock, as JSON."), GUARD),
+    },
+    needs="guard",
+    own_rules=(),
+)

@@ -1,0 +1,119 @@
+"""Turns the changes of a keeper's state into the member's events."""
+
+import logging
+import secrets
+from typing import Any
+
+import msgspec
+
+from faultlab.contract.facts import Facts
+from faultlab.contract.facts.common import ReplicaState
+from faultlab.contract.facts.stores import DataReplaced, Fencing
+from faultlab.contract.member import MemberEvent, Weight
+from faultlab.contract.observatory import REPLICA_STATE
+from faultlab.contract.postgres import Fence, KeeperSettings, Progress
+from faultlab.runtime.clock import SystemClock
+from faultlab.runtime.events import EventRing
+from faultlab.systems.postgres.messages import Action, Clone, Role, Server
+from faultlab.systems.postgres.protocol import Keeper
+
+log = logging.getLogger("faultlab.keeper")
+
+_CHECKPOINT_S = 0.5
+
+
+class Narrator:
+    """Besides the events that `MemberEvent` lists, there are these:
+
+    - `FencingRequested`, `Fenced`: the winner of an election asked to have members ended, and heard that
+      they were.
+    - `DataReplaced`: the member's log did not fit the leader's, so it copies that one's data.
+    """
+
+    def __init__(self, keeper: Keeper, settings: KeeperSettings) -> None:
+        self.events: EventRing[MemberEvent] = EventRing()
+        self.incarnation = secrets.token_hex(8)
+        self.latest = ""
+        self._keeper = keeper
+        self._has_terms = settings.by_majority
+        self._clock = SystemClock()
+        self.started_at = self._clock.wall_time()
+        self._role: Role = keeper.role
+        self._leader: str | None = None
+        self._fence: Fence | None = None
+        self._checkpoint = (0, 0.0)
+        self.picture: dict[str, Any] = {}
+        """The server's `Progress` when it was last reported."""
+        self._picture_due = 0.0
+        self._tell("Started", "starts as a replica", role="replica")
+
+    @property
+    def term(self) -> int | None:
+        """None without elections: there a later term does not outrank an earlier leader."""
+        return self._keeper.kept.term if self._has_terms else None
+
+    def after_step(self, now: float, server: Server | None, action: Action | None) -> None:
+        keeper = self._keeper
+        if keeper.role != self._role:
+            self._role_changed()
+        elif keeper.leader != self._leader and keeper.leader is None:
+            self._tell("LeaderLost", f"no longer hears {self._leader}")
+        elif keeper.leader != self._leader:
+            self._tell("LeaderKnown", f"follows {keeper.leader}", leader=keeper.leader)
+        if keeper.fence and keeper.fence != self._fence:
+            members = ", ".join(keeper.fence.members)
+            message = f"won, and asks to have {members} ended"
+            self._tell("FencingRequested", message, facts=Fencing(keeper.fence.members), detail=members)
+        elif self._fence and not keeper.fence and keeper.role == "candidate":
+            members = ", ".join(self._fence.members)
+            message = f"hears that the pod of {members} has ended"
+            self._tell("Fenced", message, facts=Fencing(self._fence.members), detail=members)
+        if isinstance(action, Clone) and server is not None:
+            message = f"cannot follow {action.leader} with its own log, and copies that one's data"
+            self._tell("DataReplaced", message, facts=DataReplaced(action.leader), detail=action.leader)
+        if server and server.lsn != self._checkpoint[0] and now >= self._checkpoint[1]:
+            self._checkpoint = server.lsn, now + _CHECKPOINT_S
+            self._tell("Position", f"is at byte {server.lsn} of its log", "checkpoint", index=server.lsn)
+        self._role, self._leader, self._fence = keeper.role, keeper.leader, keeper.fence
+
+    def show(self, now: float, progress: Progress) -> None:
+        """Reports the server's progress if it has changed, at most twice a second."""
+        picture = msgspec.to_builtins(progress)
+        if picture != self.picture and now >= self._picture_due:
+            self.picture, self._picture_due = picture, now + _CHECKPOINT_S
+            facts = ReplicaState(picture=picture)
+            self._tell(REPLICA_STATE, f"has {progress.writes} writes", "checkpoint", facts=facts)
+
+    def _role_changed(self) -> None:
+        keeper = self._keeper
+        if keeper.role == "leader":
+            self._tell("RoleChanged", "is promoted", "detail", role="leader", leader=keeper.name)
+            self._tell("LeaderElected", "is the leader", role="leader", leader=keeper.name)
+        elif keeper.role == "candidate":
+            message = "asks for votes" if self._has_terms else "promotes itself"
+            self._tell("RoleChanged", message, role="candidate")
+        else:
+            self._tell("RoleChanged", f"steps down: {keeper.resigned_because}", role="replica")
+
+    def _tell(
+        self, kind: str, text: str, weight: Weight = "news", facts: Facts | None = None, **fields: Any
+    ) -> None:
+        message = f"{self._keeper.name} {text}"
+        if weight != "checkpoint":
+            self.latest = message
+            log.info("%s", message)
+        self.events.add(
+            MemberEvent(
+                id=self.events.next_id,
+                member=self._keeper.name,
+                type=kind,
+                term=self.term,
+                wall_time=self._clock.wall_time(),
+                monotonic_ns=self._clock.monotonic_ns(),
+                incarnation=self.incarnation,
+                message=message,
+                weight=weight,
+                facts=None if facts is None else facts.as_json(),
+                **fields,
+            )
+        )

@@ -1,0 +1,201 @@
+"""A keeper as a process: the protocol between its server, the other keepers and the admin port."""
+
+import asyncio
+import hmac
+import logging
+import random
+import time
+from collections.abc import Coroutine, Mapping
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+import msgspec
+import psycopg
+
+from faultlab.contract.group import GroupConfig
+from faultlab.contract.member import EXIT_DATA
+from faultlab.contract.postgres import Fence, KeeperSettings, KeeperStatus
+from faultlab.runtime import metrics
+from faultlab.runtime.admin import Action, AdminServer
+from faultlab.runtime.errors import ConfigError
+from faultlab.runtime.logical_clocks import start_clocks
+from faultlab.runtime.peers.key import read_key
+from faultlab.runtime.peers.link import LinkTimes
+from faultlab.runtime.peers.transport import PeerTransport
+from faultlab.runtime.process import end_broken
+from faultlab.systems.postgres.events import Narrator
+from faultlab.systems.postgres.messages import DurableState, Report, Server
+from faultlab.systems.postgres.protocol import LEASE_SHARE, Keeper
+from faultlab.systems.postgres.server import LocalServer, store
+
+log = logging.getLogger("faultlab.keeper")
+
+TICK_S: Final = 0.1
+_CHANNEL: Final = 1
+_LINK_HEARTBEAT_S: Final = 0.5
+
+ResultT = TypeVar("ResultT")
+
+
+class KeeperMember:
+    """Implements `process.Member` and `admin.Observed`."""
+
+    def __init__(self, config: GroupConfig, name: str, listen: str) -> None:
+        """Raises ConfigError."""
+        members = {member.name: member for member in config.members}
+        if name not in members:
+            raise ConfigError(f"{name} is not among the members: {', '.join(members)}")
+        self._config, self._address, self._listen = config, members[name], listen
+        self._kept_file = Path(config.data_dir) / "keeper.json"
+        try:
+            settings = msgspec.convert(config.settings or {}, KeeperSettings)
+        except msgspec.ValidationError as error:
+            raise ConfigError(f"settings: {error}") from error
+        self._stored = self._read_kept()
+        self._keeper = Keeper(name, list(members), settings, self._stored, time.monotonic())
+        self._server = LocalServer(self._address, config.members, Path(config.data_dir), settings)
+        self._patience_s = settings.after_ms / 1000 * LEASE_SHARE
+        self._seen: Server | None = None
+        self._call: asyncio.Task[Any] | None = None
+        self._problem = ""
+        self._narrator = Narrator(self._keeper, settings)
+        self.incarnation, self.events = self._narrator.incarnation, self._narrator.events
+        key = read_key(Path(config.peer_key_file)) if config.peer_key_file else None
+        self.proof = hmac.new(key, f"admin {config.cluster}".encode(), "sha256").hexdigest() if key else None
+        self.actions: Mapping[str, Action] = {"/fenced": self._fenced}
+        self._transport = PeerTransport(
+            config.cluster,
+            name,
+            {each.name: (each.host, each.peer_port) for each in config.members},
+            LinkTimes.for_heartbeat(_LINK_HEARTBEAT_S),
+            random.Random(config.seed),
+            on_frame=self._received,
+            on_up=lambda _peer: None,
+            on_down=lambda _peer: None,
+            key=key,
+            address=(self._address.host, self._address.peer_port),
+            clocks=start_clocks(name, self.events) if config.logical_clocks else None,
+        )
+        self._admin = AdminServer(self)
+        self._ticking: asyncio.Task[None] | None = None
+
+    async def start(self) -> None:
+        await self._transport.start(self._listen, self._address.peer_port)
+        await self._admin.start(self._listen, self._address.admin_port)
+        self._ticking = asyncio.create_task(self._run())
+
+    async def hand_over(self) -> None:
+        """Does nothing: a leader that stops is replaced like one that fails."""
+
+    async def stop(self) -> None:
+        if self._ticking is not None:
+            self._ticking.cancel()
+        await self._admin.stop()
+        await self._transport.stop()
+        await self._server.close()
+
+    async def _run(self) -> None:
+        try:
+            while True:
+                await self._tick()
+                await asyncio.sleep(TICK_S)
+        except Exception as error:
+            end_broken(log, error)
+
+    async def _tick(self) -> None:
+        keeper = self._keeper
+        self._seen = await self._ask(self._server.observe())
+        now = time.monotonic()
+        action = keeper.step(now, self._seen, empty=self._server.empty)
+        if keeper.kept != self._stored:
+            await asyncio.to_thread(store, self._kept_file, keeper.kept)
+            self._stored = keeper.kept
+        self._server.grant(keeper.lease_until - time.monotonic())
+        self._narrator.after_step(now, self._seen, action)
+        if self._seen is not None:
+            self._narrator.show(now, self._server.progress(self._seen))
+        if action is not None:
+            await self._ask(self._server.perform(action))
+        report = msgspec.msgpack.encode(keeper.report(now))
+        for link in self._transport.links.values():
+            link.send_urgent(_CHANNEL, report)
+
+    async def _ask(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
+        """Returns None if the server fails or is too slow.
+
+        A slow call is left to end before the next begins: cancelled, it could still take effect later."""
+        if self._call is not None and not self._call.done():
+            call.close()
+            return None
+        self._call = task = asyncio.create_task(self._logging_failure(call))
+        await asyncio.wait([task], timeout=self._patience_s)
+        return task.result() if task.done() else None
+
+    async def _logging_failure(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:
+        try:
+            return await call
+        except (psycopg.Error, OSError) as error:
+            problem = str(error).partition("\n")[0]
+            if problem != self._problem:
+                log.info("cannot use the server: %s", problem)
+            self._problem = problem
+            return None
+
+    def _received(self, peer: str, _channel: int, payload: bytes) -> None:
+        try:
+            report = msgspec.msgpack.decode(payload, type=Report)
+        except msgspec.DecodeError as error:
+            log.warning("dropped a message from %s: %s", peer, error)
+            return
+        if report.member == peer and any(peer == each.name for each in self._config.members):
+            self._keeper.hear(report, time.monotonic())
+
+    async def _fenced(self, body: bytes) -> tuple[int, msgspec.Struct]:
+        fence = msgspec.json.decode(body, type=Fence)
+        self._keeper.fenced(fence)
+        return 200, fence
+
+    def _read_kept(self) -> DurableState:
+        try:
+            return msgspec.json.decode(self._kept_file.read_bytes(), type=DurableState)
+        except FileNotFoundError:
+            return DurableState()
+        except (OSError, msgspec.DecodeError) as error:
+            raise _Damaged(f"{self._kept_file}: {error}; delete this member's volume and pod") from error
+
+    def status(self) -> KeeperStatus:
+        return KeeperStatus(
+            system="postgres",
+            cluster=self._config.cluster,
+            member=self._address.name,
+            version=self._server.version,
+            role=self._keeper.role,
+            term=self._narrator.term,
+            leader=self._keeper.leader,
+            ready=self.not_ready() is None,
+            started_at=self._narrator.started_at,
+            applied_index=self._seen.lsn if self._seen else None,
+            latest=self._narrator.latest,
+            shows={"picture": self._narrator.picture},
+            fence=self._keeper.fence,
+        )
+
+    def not_ready(self) -> str | None:
+        if self._seen is None:
+            return "the server is not running"
+        if self._keeper.leader is None:
+            return "no leader is known"
+        if self._keeper.role != "leader" and not self._seen.streaming:
+            return f"the server does not stream from {self._keeper.leader}"
+        return None
+
+    async def metrics(self) -> bytes:
+        connected = sum(link.connected for link in self._transport.links.values())
+        gauges = {"peers_connected": ("Peers that this member has a connection to.", connected)}
+        return metrics.render(gauges, {}, {})
+
+
+class _Damaged(ConfigError):
+    """The keeper's promises cannot be read."""
+
+    exit_code = EXIT_DATA

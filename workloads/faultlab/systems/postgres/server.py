@@ -1,0 +1,213 @@
+"""The keeper's PostgreSQL server, which runs in another container of the pod under `server.sh`.
+
+They share the data directory and the run directory, which holds the server's socket and two files:
+
+| file | the keeper writes | the script |
+|---|---|---|
+| `order` | `create`, or `clone HOST PORT` | stops the server, does it, deletes the file, starts a standby |
+| `lease` | a serial number, and a time in centiseconds | restarts a primary as a standby when it runs out |
+
+Everything else is SQL. A replica streams through a slot whose name holds the leader's term, so that it gets
+no log from a later term of the same server before its keeper has stored that history.
+"""
+
+import os
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+import psycopg
+from psycopg import sql
+from psycopg.conninfo import make_conninfo
+
+from faultlab.contract.member import PeerAddress
+from faultlab.contract.postgres import KeeperSettings, Progress
+from faultlab.systems.postgres.messages import Action, Clone, Create, Detach, Follow, History, Promote, Server
+
+_OBSERVE: Final = """
+SELECT NOT pg_is_in_recovery(),
+       CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
+            ELSE pg_current_wal_flush_lsn() END - '0/0',
+       coalesce(pg_last_wal_receive_lsn() - '0/0', 0),
+       current_setting('primary_conninfo') <> '',
+       EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+       pg_is_in_recovery() AND EXISTS (
+         SELECT FROM pg_stat_activity
+         WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval'),
+       (SELECT age(xmin) - 1 FROM pg_authid WHERE rolname = 'faultlab')
+"""
+"""The last column counts transaction ids, which only writers take, since `server.sh` created that role."""
+_DROP_SLOTS: Final = """
+SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
+WHERE NOT active AND (slot_name <> ALL (%s::name[]) OR wal_status = 'lost')
+"""
+_CREATE_SLOTS: Final = """
+SELECT pg_create_physical_replication_slot(name) FROM unnest(%s::name[]) AS name
+WHERE name NOT IN (SELECT slot_name FROM pg_replication_slots)
+"""
+_SLOTS_EVERY_S: Final = 5.0
+
+
+class LocalServer:
+    """Observes the server and performs actions. One call at a time; they raise psycopg.Error and OSError."""
+
+    def __init__(
+        self, member: PeerAddress, members: Sequence[PeerAddress], data_dir: Path, settings: KeeperSettings
+    ) -> None:
+        self._member = member
+        self._members = {each.name: each for each in members}
+        self._retry_s = settings.retry_ms / 1000
+        self._run_dir = Path(settings.run_dir)
+        self._data = data_dir / "postgres"
+        self._history_file = self._data / "faultlab-history.json"
+        """In the server's own directory, so that a clone brings the history that fits it."""
+        self._version_file = data_dir / "version"
+        self._session: psycopg.AsyncConnection[Any] | None = None
+        self._idle_since: tuple[int, float] | None = None
+        self._slots_due = 0.0
+        self._writes: int | None = None
+        self._writes_at_promotion: int | None = None
+
+    @property
+    def empty(self) -> bool:
+        return not self._data.with_suffix(".new").exists() and not self._data.exists()
+
+    @property
+    def version(self) -> str:
+        """The program's version, from the line `postgres (PostgreSQL) 18.6 ...`; empty before its start."""
+        try:
+            return self._version_file.read_text().split()[2]
+        except (OSError, IndexError):
+            return ""
+
+    def grant(self, seconds: float) -> None:
+        """Lets the server be a primary for so long from now."""
+        _replace(self._run_dir / "lease", f"{time.monotonic_ns()} {int(max(seconds, 0) * 100)}\n")
+
+    async def observe(self) -> Server | None:
+        """Returns None while the script carries out an order."""
+        if (self._run_dir / "order").exists():
+            await self.close()
+            return None
+        row = await (await self._execute(_OBSERVE)).fetchone()
+        assert row is not None
+        primary, lsn, received, attached, streaming, idle, self._writes = row
+        history = self._history()
+        if primary and time.monotonic() >= self._slots_due:
+            await self._keep_slots(history)
+        settled = self._is_settled(int(lsn), int(received), idle=idle and not attached)
+        return Server(history, int(lsn), primary, attached, streaming, settled)
+
+    def progress(self, seen: Server) -> Progress:
+        """Describes the server for the lab's page; `seen` is the latest result of `observe`."""
+        epochs = [None, None, *(f"{epoch.term}/{epoch.leader}" for epoch in seen.history)]
+        return Progress(
+            self._writes, epochs[-1], epochs[-2], self._writes_at_promotion if seen.primary else None
+        )
+
+    async def perform(self, action: Action) -> None:
+        self._idle_since = None
+        match action:
+            case Create():
+                self._order("create")
+            case Clone(leader):
+                self._order(f"clone {self._members[leader].host} {self._members[leader].client_port}")
+            case Detach():
+                await self._configure(primary_conninfo="")
+            case Follow(history):
+                self._store(history)
+                await self._configure(
+                    primary_slot_name=self._slot(self._member.name, history),
+                    primary_conninfo=self._source(self._members[history[-1].leader]),
+                )
+            case Promote(history):
+                self._writes_at_promotion = self._writes
+                self._store(history)
+                await self._keep_slots(history)
+                await self._execute("SELECT pg_promote(wait => false) WHERE pg_is_in_recovery()")
+
+    async def close(self) -> None:
+        session, self._session, self._idle_since = self._session, None, None
+        if session is not None:
+            await session.close()
+
+    def _is_settled(self, lsn: int, received: int, *, idle: bool) -> bool:
+        """Received log that is not replayed is half a record, or it will be read at the next retry."""
+        if not idle or (self._idle_since and self._idle_since[0] != lsn):
+            self._idle_since = None
+            return False
+        self._idle_since = self._idle_since or (lsn, time.monotonic())
+        return received <= lsn or time.monotonic() - self._idle_since[1] > 2 * self._retry_s
+
+    def _source(self, leader: PeerAddress) -> str:
+        # Without the timeout, a connection attempt during a partition would outlast the partition.
+        return make_conninfo(
+            host=leader.host,
+            port=leader.client_port,
+            user="postgres",
+            application_name=self._member.name,
+            tcp_user_timeout=2000,
+        )
+
+    def _slot(self, member: str, history: History) -> str:
+        return f"member_{list(self._members).index(member)}_term_{history[-1].term}"
+
+    async def _keep_slots(self, history: History) -> None:
+        slots = [self._slot(name, history) for name in self._members if name != self._member.name]
+        await self._execute(_DROP_SLOTS, slots)
+        await self._execute(_CREATE_SLOTS, slots)
+        self._slots_due = time.monotonic() + _SLOTS_EVERY_S
+
+    async def _configure(self, **settings: str) -> None:
+        for name, value in settings.items():
+            await self._execute(sql.SQL("ALTER SYSTEM SET {} = {}").format(sql.Identifier(name), value))
+        await self._execute("SELECT pg_reload_conf()")
+
+    async def _execute(self, statement: str | sql.Composed, *values: object) -> psycopg.AsyncCursor[Any]:
+        if self._session is None or self._session.closed:
+            self._idle_since = None
+            self._session = await psycopg.AsyncConnection.connect(
+                host=str(self._run_dir),
+                port=self._member.client_port,
+                user="postgres",
+                application_name="keeper",
+                autocommit=True,
+            )
+        return await self._session.execute(statement, values or None)
+
+    def _order(self, order: str) -> None:
+        if not (self._run_dir / "order").exists():
+            _replace(self._run_dir / "order", f"{order}\n")
+
+    def _history(self) -> History:
+        try:
+            return msgspec.json.decode(self._history_file.read_bytes(), type=History)
+        except FileNotFoundError:
+            return ()
+
+    def _store(self, history: History) -> None:
+        if history != self._history():
+            store(self._history_file, history)
+
+
+def store(path: Path, value: object) -> None:
+    """Replaces a file by `value` as JSON, atomically and durably."""
+    temporary = path.with_suffix(".tmp")
+    with temporary.open("wb") as file:
+        file.write(msgspec.json.encode(value))
+        file.flush()
+        os.fsync(file.fileno())
+    temporary.replace(path)
+    directory = os.open(path.parent, os.O_RDONLY)
+    try:
+        os.fsync(directory)
+    finally:
+        os.close(directory)
+
+
+def _replace(path: Path, text: str) -> None:
+    temporary = path.with_suffix(".tmp")
+    temporary.write_text(text)
+    temporary.replace(path)

@@ -1,0 +1,234 @@
+"""Elections: the randomised timer, campaigns with and without pre-vote, and the granting of votes.
+
+Paper, 5.2 and 5.4.1; thesis, 4.2.3 (ignoring campaigns while the leader is alive) and 9.6 (pre-vote). At most
+one member wins a term: each member votes once a term, its vote is synced before the grant goes out, and two
+majorities share a member.
+
+A vote is granted even to a candidate outside the voter's configuration, because the candidate's may be newer
+(thesis, 4.1).
+"""
+
+import random
+from typing import Literal
+
+from faultlab.systems.raft.core.configuration import name_of
+from faultlab.systems.raft.core.messages import NodeId, VoteRequest, VoteResponse
+from faultlab.systems.raft.core.ready import CoreEvent
+from faultlab.systems.raft.core.state import State
+
+MAX_HURRIED_CAMPAIGNS = 3
+"""Consecutive early campaigns after the leader's process ends, before the normal timeout applies again."""
+_MAX_RANKS_WAITED = 2
+
+CampaignKind = Literal["preVote", "vote", "transfer"]
+
+
+def may_vote(request: VoteRequest, voted_for: NodeId | None, last_term: int, last_index: int) -> bool:
+    """RequestVote's rule 2 (paper, figure 2), for a voter whose log ends at this term and index."""
+    if voted_for not in (None, request.sender):
+        return False  # One vote in a term, so that a term has at most one leader (5.2).
+    # A committed entry is on a majority. One of those must agree, and refuses a log that is behind (5.4.1).
+    return (request.last_term, request.last_index) >= (last_term, last_index)
+
+
+class Election:
+    """One member's election timer and vote count."""
+
+    __slots__ = (
+        "_elapsed",
+        "_hurried",
+        "_last_leader",
+        "_rng",
+        "_state",
+        "_timeout",
+        "_votes",
+    )
+
+    def __init__(self, state: State, rng: random.Random) -> None:
+        self._state = state
+        self._rng = rng
+        self._votes: dict[NodeId, bool] = {}
+        self._hurried = 0
+        self._last_leader: NodeId | None = None
+        self.restart_timer()
+
+    def restart_timer(self) -> None:
+        """Resets the timer to a random number of ticks in [election_ticks, 2 * election_ticks).
+
+        Members of lower priority wait longer, so that those of a higher one come first.
+        """
+        config = self._state.config
+        ticks = config.election_ticks
+        self._elapsed = 0
+        if self._hurried:
+            self._hurried -= 1
+            ticks = 2 * config.heartbeat_ticks
+            self._timeout = 1 + self._rng.randrange(ticks)
+        else:
+            self._timeout = ticks + self._rng.randrange(ticks)
+        if config.priorities:
+            self._timeout += self._rank() * ticks
+
+    def hurry(self) -> None:
+        """Schedules early campaigns, a few ticks apart, because the leader's process has ended."""
+        self._hurried = MAX_HURRIED_CAMPAIGNS
+        self.restart_timer()
+
+    def put_off(self) -> None:
+        """Restarts the timer with the same timeout, after contact with the leader."""
+        self._state.promise.renew()
+        self._wait()
+
+    def tick(self) -> bool:
+        """Advances a non-leader by one tick; returns whether the election timeout has expired."""
+        self._elapsed += 1
+        return self._elapsed >= self._timeout and not self._state.promise.binds
+
+    @property
+    def elapsed(self) -> int:
+        """Ticks since the last leader contact, granted vote or campaign."""
+        return self._elapsed
+
+    def ignores_campaigns(self) -> bool:
+        """Whether this member ignores campaigns for a later term because its leader is alive."""
+        state = self._state
+        config = state.config
+        if state.promise.binds:
+            return True
+        return (
+            (config.pre_vote or config.check_quorum)
+            and state.leader is not None
+            and (state.leader == state.id or self._elapsed < config.election_ticks)
+        )
+
+    def campaign(self, kind: CampaignKind) -> bool:
+        """Asks for votes in the next term (as preVote without entering it); whether that wins at once."""
+        state = self._state
+        pre_vote = kind == "preVote"
+        if pre_vote:
+            term = state.term + 1
+            state.become("preCandidate")
+        else:
+            state.term += 1
+            state.vote = state.id
+            term = state.term
+            state.become("candidate")
+        state.leader = None
+        self.restart_timer()
+        self._votes = {state.id: True}
+        state.events.append(CoreEvent(type="ElectionStarted", term=term, detail=kind))
+        outbox = state.messages if pre_vote else state.after_persist
+        log, transfer = state.log, kind == "transfer"
+        for peer in dict.fromkeys((*state.configuration.voters, *state.configuration.outgoing)):
+            if peer != state.id:
+                outbox.append(
+                    VoteRequest(state.id, peer, term, log.last_index, log.last_term, pre_vote, transfer)
+                )
+        won = state.quorum.outcome(self._votes) == "won"
+        if won and not pre_vote:
+            # A sole voter waits for its own disk: if a crash lost its vote, it could lead the same term again
+            # with different entries. Its own response is delivered after the sync.
+            self._votes = {}
+            state.after_persist.append(VoteResponse(state.id, state.id, term, True, False))
+            return False
+        return won
+
+    def count(self, response: VoteResponse) -> Literal["won", "lost", "open"]:
+        """Takes an answer to this member's campaign; one to an earlier campaign changes nothing."""
+        state = self._state
+        if response.pre_vote:
+            current = state.role == "preCandidate" and (
+                not response.granted or response.term == state.term + 1
+            )
+        else:
+            current = state.role == "candidate"
+        if not current:
+            return "open"
+        self._votes.setdefault(response.sender, response.granted)
+        return state.quorum.outcome(self._votes)
+
+    def answer(self, request: VoteRequest) -> None:
+        """Grants or refuses; a vote's request has this member's term, a pre-vote's that or a later one."""
+        state = self._state
+        if not (state.config.votes_unconfigured or state.configuration.voters):
+            # It is waiting to be added, or was added and has lost its state.
+            self.refuse(request)
+        elif state.promise.binds and not request.transfer:
+            # This term may have come from a member that never had contact with the lease holder.
+            self.refuse(request)
+        elif request.pre_vote:
+            self._answer_pre_vote(request)
+        else:
+            self._answer_vote(request)
+
+    def refuse(self, request: VoteRequest) -> None:
+        """Refuses, with this member's own term so that a candidate behind it catches up."""
+        state = self._state
+        state.messages.append(VoteResponse(state.id, request.sender, state.term, False, request.pre_vote))
+
+    def may_stand(self) -> bool:
+        """Whether this member may campaign: it votes in its configuration, or its removal is uncommitted.
+
+        In the second case it may be the only one that can commit that removal (thesis, 4.2.2).
+        """
+        state = self._state
+        if state.configuration.has_vote(state.id):
+            return True
+        log = state.log
+        return log.history.latest_index > log.commit and any(
+            configuration.has_vote(state.id) for configuration in log.history.since(log.commit)
+        )
+
+    def _wait(self) -> None:
+        """Stops early campaigns, because a leader exists or is being elected."""
+        self._elapsed = 0
+        if self._hurried:
+            self._hurried = 0
+            self.restart_timer()
+
+    def _rank(self) -> int:
+        """Returns the number of higher priorities to wait for, excluding that of the lost leader."""
+        state = self._state
+        self._last_leader = state.leader or self._last_leader
+        priorities = state.config.priorities
+        mine = priorities.get(name_of(state.id), 0)
+        higher = {
+            priorities.get(name_of(voter), 0)
+            for voter in state.configuration.voters
+            if voter != self._last_leader
+        }
+        return min(sum([priority > mine for priority in higher]), _MAX_RANKS_WAITED)
+
+    def _answer_vote(self, request: VoteRequest) -> None:
+        state = self._state
+        if not self._may_grant(request):
+            self.refuse(request)
+            return
+        state.vote = request.sender
+        self._wait()
+        state.after_persist.append(VoteResponse(state.id, request.sender, state.term, True, False))
+
+    def _may_grant(self, request: VoteRequest) -> bool:
+        """Whether to grant a vote, as opposed to a pre-vote.
+
+        forgetVote disables both halves of the rule. Otherwise the first winner's no-op would make the log
+        comparison reject all but simultaneous candidates, and hide the forgotten vote.
+        """
+        state = self._state
+        if state.config.break_rule == "forgetVote":
+            return True
+        return self._may_vote(request, state.vote)
+
+    def _may_vote(self, request: VoteRequest, voted_for: NodeId | None) -> bool:
+        """With electStale a member votes as if its log were empty."""
+        log = self._state.log
+        if self._state.config.break_rule == "electStale":
+            return may_vote(request, voted_for, 0, 0)
+        return may_vote(request, voted_for, log.last_term, log.last_index)
+
+    def _answer_pre_vote(self, request: VoteRequest) -> None:
+        state = self._state
+        if request.term > state.term and self._may_vote(request, voted_for=None):
+            state.messages.append(VoteResponse(state.id, request.sender, request.term, True, True))
+        else:
+            self.refuse(request)

@@ -1,0 +1,47 @@
+"""A voter's promise not to vote for a while, on which leader leases rely (lease.py).
+
+Each heartbeat response states how long the member will refuse votes after receiving the heartbeat: its own
+election timeout with leases on, zero with leases off. Members need not agree on it, so settings can change in
+a rolling update.
+
+A promise outlives its process, so the longest one that may still bind is part of the hard state. It is synced
+before the first response that carries it, and a restarted member does not vote for that long, whatever its
+current settings. After that the stored value drops to the current duration.
+"""
+
+from collections.abc import Callable
+
+from faultlab.systems.raft.core.config import CoreConfig
+
+
+class Promise:
+    """One member's promise, on its monotonic clock. Reads no clock if leases are and were off."""
+
+    __slots__ = ("_before_until_ns", "_clock_ns", "_until_ns", "length_ns", "longest_ns", "synced")
+
+    def __init__(self, config: CoreConfig, kept_ns: int, clock_ns: Callable[[], int]) -> None:
+        """A member starts now; `kept_ns` is the longest that it may have promised before."""
+        self._clock_ns = clock_ns
+        self.length_ns = config.election_ticks * config.tick_ns if config.lease else 0
+        """The duration of new promises; 0 if it makes none."""
+        self.longest_ns = max(kept_ns, self.length_ns)
+        """The longest promise that may still bind, kept in the hard state."""
+        self.synced = kept_ns >= self.length_ns
+        """Whether the hard state on disk covers `length_ns`."""
+        self._until_ns = clock_ns() + self.longest_ns if self.longest_ns else 0
+        self._before_until_ns = self._until_ns
+
+    @property
+    def binds(self) -> bool:
+        """Whether a promise currently forbids voting."""
+        return self._until_ns > 0 and self._clock_ns() < self._until_ns
+
+    def renew(self) -> None:
+        """Renews the promise on contact with the leader."""
+        if self.length_ns:
+            self._until_ns = max(self._until_ns, self._clock_ns() + self.length_ns)
+
+    def outlive(self) -> None:
+        """Forgets the promise made before the restart, once it has expired."""
+        if self.longest_ns > self.length_ns and self._clock_ns() >= self._before_until_ns:
+            self.longest_ns = self.length_ns

@@ -1,0 +1,132 @@
+"""Validates that a forwarded command has the form that `commands.prepare` produces.
+
+An entry that cannot be applied would crash every member at every start. So an unknown op, a wrong number of
+arguments or a non-canonical encoding is refused before it reaches the log.
+"""
+
+from collections.abc import Callable
+from typing import Annotated, Any
+
+import msgspec
+
+from faultlab.runtime.resp.handler import MAX_USER_BYTES, Kind
+from faultlab.systems.raft.kv.commands import INT64_MAX, MAX_KEY_BYTES, MAX_VALUE_BYTES, UNSTAMPED, Op, stamp
+from faultlab.systems.raft.kv.data import table
+from faultlab.systems.raft.kv.data.instruction import are_integers, are_keys
+from faultlab.systems.raft.kv.sessions import MAX_TTL_MS
+
+_Key = Annotated[bytes, msgspec.Meta(max_length=MAX_KEY_BYTES)]
+_Value = Annotated[bytes, msgspec.Meta(max_length=MAX_VALUE_BYTES)]
+_COMMON: dict[bytes, msgspec.msgpack.Decoder[Any]] = {
+    bytes((0x93, Op.SET)): msgspec.msgpack.Decoder(tuple[int, _Key, _Value]),
+    bytes((0x92, Op.GET)): msgspec.msgpack.Decoder(tuple[int, _Key]),
+}
+"""Frequent commands by encoding prefix. msgspec checks their arguments six times faster."""
+
+_FIXED_ARRAY_END, _ARRAY_16 = 0xA0, 0xDC
+
+_encode = msgspec.msgpack.Encoder().encode
+_decode = msgspec.msgpack.Decoder(list).decode
+
+
+def is_read(command: bytes) -> bool:
+    """Whether an encoded command only reads; raises ValueError for an invalid one.
+
+    Its stamp, if it has one, does not matter: the leader's replaces it.
+    """
+    decoder = _COMMON.get(command[:2])
+    if decoder is None:
+        return _validate(stamp(command, UNSTAMPED), _OPS) in _READS
+    try:
+        decoder.decode(command)
+    except msgspec.MsgspecError as error:
+        raise ValueError(f"a command with the op {command[1]} has invalid arguments") from error
+    return command[1] in _READS
+
+
+def required_log_version(command: bytes) -> int:
+    """The version of the log format that a member must know to do this command, one of ours."""
+    head = command[0]
+    op = command[1 if head < _FIXED_ARRAY_END else 3 if head == _ARRAY_16 else 5]
+    if op == _REQ:
+        return required_log_version(_decode(command)[3])
+    if op == _EXEC:
+        return max([_SINCE[op], *map(required_log_version, _decode(command)[2])])
+    return _SINCE[op]
+
+
+def _validate(command: bytes, ops: frozenset[int]) -> int:
+    """The op of a command as it is prepared, one of `ops`; raises ValueError."""
+    try:
+        args = _decode(command)
+    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
+        raise ValueError(f"{len(command)} bytes are not a command") from error
+    op = args[0] if args else None
+    if type(op) is not int or op not in ops:
+        raise ValueError(f"the op {op!r:.40} is an unknown command; all members must run the same version")
+    if not _SHAPES[op](args[1:]) or _encode(args) != command:
+        raise ValueError(f"a command with the op {op} has invalid arguments")
+    return op
+
+
+def _session_open(args: list[Any]) -> bool:
+    return are_integers(args[:1], 1, MAX_TTL_MS) and _by_user(args[1:])
+
+
+def _session_close(args: list[Any]) -> bool:
+    return are_integers(args[:1], 1, INT64_MAX) and _by_user(args[1:])
+
+
+def _req(args: list[Any]) -> bool:
+    if not are_integers(args[:2], 1, INT64_MAX) or not _by_user(args[3:]) or type(args[2]) is not bytes:
+        return False
+    return bool(_validate(args[2], _IN_REQ))
+
+
+def _by_user(args: list[Any]) -> bool:
+    """Validates a session command's tail: an optional user name, then the timestamp field."""
+    if not args or type(args[-1]) is not int or args[-1] != UNSTAMPED:
+        return False
+    if len(args) == 1:
+        return True
+    return len(args) == 2 and type(args[0]) is str and 0 < len(args[0].encode()) <= MAX_USER_BYTES
+
+
+def _exec(args: list[Any]) -> bool:
+    """Validates a transaction: its watched (key, index) pairs and its commands."""
+    if len(args) != 3 or args[2] != UNSTAMPED or type(args[0]) is not list or type(args[1]) is not list:
+        return False
+    watched, commands, _ = args
+    keys, indexes = watched[::2], watched[1::2]
+    return (
+        len(keys) == len(indexes)
+        and (not keys or are_keys(keys))
+        and are_integers(indexes, 1, INT64_MAX)
+        and all(type(command) is bytes and _validate(command, _IN_EXEC) for command in commands)
+    )
+
+
+_REQ, _EXEC = int(Op.REQ), int(Op.EXEC)
+
+_OWN: dict[int, tuple[int, Callable[[list[Any]], bool]]] = {
+    Op.SESSION_OPEN: (1, _session_open),
+    Op.SESSION_CLOSE: (1, _session_close),
+    Op.REQ: (1, _req),
+    Op.WATCH: (2, are_keys),
+    Op.EXEC: (2, _exec),
+}
+"""The store's operations that are not key commands, with their log format version and arguments."""
+
+_SHAPES = {
+    **{op: row.fits for op, row in table.INSTRUCTIONS.items()},
+    **{op: row[1] for op, row in _OWN.items()},
+}
+_SINCE = {
+    **{op: row.since for op, row in table.INSTRUCTIONS.items()},
+    **{op: row[0] for op, row in _OWN.items()},
+}
+_OPS = frozenset(_SHAPES)
+_READS = frozenset(op for op, row in table.INSTRUCTIONS.items() if row.kind is Kind.READ)
+_IN_EXEC = frozenset(table.INSTRUCTIONS) - {Op.KEYS, Op.SCAN}
+"""Their answers may differ between members."""
+_IN_REQ = (frozenset(table.INSTRUCTIONS) - _READS) | {_EXEC}

@@ -1,0 +1,396 @@
+"""Sets, hashes and sorted sets, as in Redis: the part of their commands that redis-benchmark and small
+programs use."""
+
+import re
+from collections.abc import Callable, Iterator
+from enum import IntEnum
+from functools import partial
+from math import inf
+from typing import Any
+from zlib import crc32
+
+from faultlab.runtime.resp.encoder import Result, error_line
+from faultlab.runtime.resp.handler import CommandSpec, Shape
+from faultlab.runtime.resp.handler import Kind as Access
+from faultlab.systems.raft.kv.data.collection import (
+    MAX_COLLECTION_BYTES,
+    TOO_LARGE,
+    Collection,
+    Item,
+    Kind,
+    size_of_item,
+)
+from faultlab.systems.raft.kv.data.instruction import (
+    KEY_TOO_LONG,
+    MAX_KEY_BYTES,
+    MAX_REPLY_BYTES,
+    MAX_VALUE_BYTES,
+    NOT_AN_INTEGER,
+    READ_FLAGS,
+    REPLY_TOO_LONG,
+    SYNTAX_ERROR,
+    UNSTAMPED,
+    VALUE_TOO_LONG,
+    WRITE_FLAGS,
+    Command,
+    Instruction,
+    Op,
+    Prepared,
+    are_integers,
+    are_keys,
+    are_values,
+    encode,
+    parse_integer,
+)
+from faultlab.systems.raft.kv.data.keyspace import WRONG_TYPE, Keyspace
+
+
+class Take(IntEnum):
+    """Which members a pop takes."""
+
+    ANY = 0
+    LOWEST = 1
+    HIGHEST = 2
+
+
+_KINDS: dict[int, Kind] = {0: "set", 1: "hash", 2: "zset"}
+_SET, _HASH, _SORTED = _KINDS
+_ANY, _LOWEST, _HIGHEST = map(int, Take)
+_ONE = -1
+"""Marks an omitted count: the reply is a single member."""
+
+_SCORE = re.compile(rb"[+-]?(?:(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?)", re.IGNORECASE)
+_NOT_A_SCORE = error_line("ERR value is not a valid float")
+_NOT_POSITIVE = error_line("ERR value is out of range, must be positive")
+
+
+def _wrong_number(name: str) -> str:
+    return error_line(f"ERR wrong number of arguments for '{name}' command")
+
+
+def _prepare(op: Op, kind: int, args: list[bytes]) -> Prepared:
+    """Prepares a command that takes a key and zero or more members."""
+    if len(args[1]) > MAX_KEY_BYTES:
+        return KEY_TOO_LONG
+    if any(len(member) > MAX_VALUE_BYTES for member in args[2:]):
+        return VALUE_TOO_LONG
+    return encode((int(op), args[1], kind, *args[2:]))
+
+
+def _prepare_sadd(args: list[bytes]) -> Prepared:
+    _, key, *members = args
+    return _prepare_put(key, _SET, [part for member in members for part in (member, None)])
+
+
+def _prepare_hset(args: list[bytes]) -> Prepared:
+    return _wrong_number("hset") if len(args) % 2 else _prepare_put(args[1], _HASH, args[2:])
+
+
+def _is_score(text: bytes) -> bool:
+    """Checks a score. Like Redis, rejects numbers that overflow to infinity or underflow to zero."""
+    if not _SCORE.fullmatch(text):
+        return False
+    digits = text.lower().partition(b"e")[0]
+    return 0 < abs(float(text)) < inf or re.search(rb"[1-9]", digits) is None
+
+
+def _prepare_zadd(args: list[bytes]) -> Prepared:
+    if len(args) % 2:
+        return SYNTAX_ERROR
+    pairs: list[Item] = []
+    for text, member in zip(args[2::2], args[3::2], strict=True):
+        if text.upper() in (b"NX", b"XX", b"GT", b"LT", b"CH", b"INCR"):
+            return error_line(
+                "ERR syntax error: ZADD KEY SCORE MEMBER ... is expected; it has no options here"
+            )
+        if not _is_score(text):
+            return _NOT_A_SCORE
+        pairs += (member, float(text))
+    return _prepare_put(args[1], _SORTED, pairs)
+
+
+def _prepare_put(key: bytes, kind: int, pairs: list[Any]) -> Prepared:
+    if len(key) > MAX_KEY_BYTES:
+        return KEY_TOO_LONG
+    if any(isinstance(part, bytes) and len(part) > MAX_VALUE_BYTES for part in pairs):
+        return VALUE_TOO_LONG
+    return encode((int(Op.PUT_MEMBERS), key, kind, *pairs))
+
+
+def _prepare_pop(name: str, kind: int, take: int, args: list[bytes]) -> Prepared:
+    if len(args) > 3:
+        return _wrong_number(name)
+    if len(args[1]) > MAX_KEY_BYTES:
+        return KEY_TOO_LONG
+    count = _ONE if len(args) == 2 else parse_integer(args[2])
+    if count is None or (count < 0 and len(args) == 3):
+        return _NOT_POSITIVE
+    return encode((int(Op.POP_MEMBERS), args[1], kind, take, count, UNSTAMPED))
+
+
+def _prepare_zrange(args: list[bytes]) -> Prepared:
+    if len(args[1]) > MAX_KEY_BYTES:
+        return KEY_TOO_LONG
+    start, stop = parse_integer(args[2]), parse_integer(args[3])
+    if start is None or stop is None:
+        return NOT_AN_INTEGER
+    options = [option.upper() for option in args[4:]]
+    if not {*options} <= {b"REV", b"WITHSCORES"}:
+        return error_line("ERR syntax error: ZRANGE KEY START STOP [REV] [WITHSCORES] is expected")
+    return encode((int(Op.ZRANGE), args[1], start, stop, b"REV" in options, b"WITHSCORES" in options))
+
+
+def _find(data: Keyspace, key: bytes, kind: int) -> Collection | str | None:
+    """Returns the collection, None for a missing key, or an error line for another type."""
+    value = data.get(key)
+    if value is None:
+        return None
+    return value if isinstance(value, Collection) and value.kind == _KINDS[kind] else WRONG_TYPE
+
+
+def _own(data: Keyspace, value: Collection) -> Collection:
+    return value if value.generation == data.generation else value.copy(data.generation)
+
+
+def _put_members(data: Keyspace, args: list[Any]) -> Result:
+    """Adds or replaces members; returns the number added."""
+    _, key, kind, *parts = args
+    pairs = list(zip(parts[::2], parts[1::2], strict=True))
+    value = _find(data, key, kind)
+    if isinstance(value, str):
+        return value
+    if value is None:
+        value = Collection(_KINDS[kind], {}, 0, data.generation)
+    if value.size + sum(size_of_item(*pair) for pair in pairs) > MAX_COLLECTION_BYTES:
+        return TOO_LARGE
+    value = _own(data, value)
+    new = sum([value.put(member, item) for member, item in pairs])
+    data[key] = value
+    return new
+
+
+def _remove_members(data: Keyspace, args: list[Any]) -> Result:
+    """Removes members; returns the number removed."""
+    _, key, kind, *members = args
+    value = _find(data, key, kind)
+    if not isinstance(value, Collection):
+        return value or 0
+    value = _own(data, value)
+    removed = sum([value.remove(member) for member in members])
+    _put_back(data, key, value)
+    return removed
+
+
+def _pop_members(data: Keyspace, args: list[Any]) -> Result:
+    """Pops members. Random choices derive from log time and contents, so all replicas agree."""
+    _, key, kind, take, count, _ = args
+    value = _find(data, key, kind)
+    if not isinstance(value, Collection):
+        return value if value is not None or (count == _ONE and kind == _SET) else []
+    ranked = value.ranked
+    taken: list[tuple[float, bytes]] = []
+    size = 0
+    places = _places(take, len(ranked), 1 if count == _ONE else count, b"%d %b" % (data.now_ms, key))
+    for place in places:
+        taken.append(ranked[place])
+        size += len(ranked[place][1])
+        if size > MAX_REPLY_BYTES:
+            return REPLY_TOO_LONG
+    value = _own(data, value)
+    for _, member in taken:
+        value.remove(member)
+    _put_back(data, key, value)
+    if kind == _SET:
+        return taken[0][1] if count == _ONE else dict.fromkeys([member for _, member in taken])
+    if count == _ONE:
+        return [taken[0][1], taken[0][0]]
+    return {member: score for score, member in taken}
+
+
+def _places(take: int, length: int, count: int, salt: bytes) -> Iterator[int]:
+    """Yields up to `count` distinct positions in `Collection.ranked`."""
+    count = min(count, length)
+    if take == _LOWEST:
+        yield from range(count)
+    elif take == _HIGHEST:
+        yield from range(length - 1, length - 1 - count, -1)
+    else:
+        first = crc32(b"%d %b" % (length, salt)) % length
+        yield from ((first + place) % length for place in range(count))
+
+
+def _put_back(data: Keyspace, key: bytes, value: Collection) -> None:
+    if value.items:
+        data[key] = value
+    else:
+        data.remove(key)
+
+
+def _count_members(data: Keyspace, args: list[Any]) -> Result:
+    value = _find(data, args[1], args[2])
+    return len(value.items) if isinstance(value, Collection) else value or 0
+
+
+def _get_members(data: Keyspace, args: list[Any]) -> Result:
+    """Returns each member's value, or null if it is absent. For a set, returns whether it is present."""
+    _, key, kind, *members = args
+    value = _find(data, key, kind)
+    if isinstance(value, str):
+        return value
+    items = {} if value is None else value.items
+    if kind == _SET:
+        return [int(member in items) for member in members]
+    found = [items.get(member) for member in members]
+    return REPLY_TOO_LONG if _size_of(found) > MAX_REPLY_BYTES else list[Result](found)
+
+
+def _get_member(data: Keyspace, args: list[Any]) -> Result:
+    found = _get_members(data, args)
+    return found[0] if isinstance(found, list) else found
+
+
+def _all_members(data: Keyspace, args: list[Any]) -> Result:
+    value = _find(data, args[1], args[2])
+    if not isinstance(value, Collection):
+        return value or []
+    return REPLY_TOO_LONG if value.size > MAX_REPLY_BYTES else dict[bytes | str, Result](value.items.items())
+
+
+def _zrange(data: Keyspace, args: list[Any]) -> Result:
+    _, key, start, stop, backwards, with_scores = args
+    value = _find(data, key, _SORTED)
+    if not isinstance(value, Collection):
+        return value or []
+    ranked = value.ranked[::-1] if backwards else value.ranked
+    first = max(start + len(ranked), 0) if start < 0 else start
+    last = stop + len(ranked) if stop < 0 else stop
+    found = ranked[first : last + 1] if last >= 0 else []
+    if _size_of([member for _, member in found]) > MAX_REPLY_BYTES:
+        return REPLY_TOO_LONG
+    if with_scores and found:
+        return {member: score for score, member in found}
+    return [member for _, member in found]
+
+
+def _size_of(found: list[Any]) -> int:
+    return sum(len(item) for item in found if isinstance(item, bytes))
+
+
+def _fits(args: list[Any], least: int = 1) -> bool:
+    return (
+        len(args) >= 2 + least
+        and are_keys(args[:1])
+        and are_integers(args[1:2], _SET, _SORTED)
+        and (len(args) == 2 or are_values(args[2:]))
+    )
+
+
+def _fits_put(args: list[Any]) -> bool:
+    if len(args) < 4 or len(args) % 2 or not _fits(args[:2], 0) or not are_values(args[2::2]):
+        return False
+    items = args[3::2]
+    match args[1]:
+        case 0:
+            return all(item is None for item in items)
+        case 1:
+            return are_values(items)
+        case _:
+            return all(type(item) is float and item == item for item in items)
+
+
+def _fits_pop(args: list[Any]) -> bool:
+    return (
+        len(args) == 5
+        and _fits(args[:2], 0)
+        and (args[1] == _SET) == (args[2] == _ANY)
+        and args[1] != _HASH
+        and are_integers(args[2:3], _ANY, _HIGHEST)
+        and are_integers(args[3:4], _ONE)
+        and type(args[4]) is int
+        and args[4] == UNSTAMPED
+    )
+
+
+def _fits_zrange(args: list[Any]) -> bool:
+    return (
+        len(args) == 5
+        and are_keys(args[:1])
+        and are_integers(args[1:3])
+        and all(type(option) is bool for option in args[3:])
+    )
+
+
+_SHAPES: dict[str, Shape] = {
+    "HGETALL": "map",
+    "SMEMBERS": "set",
+    "SPOP": "set",
+    "ZPOPMIN": "array",
+    "ZPOPMAX": "array",
+}
+
+
+def _write(
+    name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared], reveals: bool = False
+) -> Command:
+    return Command(
+        CommandSpec(
+            name, arity, Access.WRITE, summary, WRITE_FLAGS, 1, 1, 1, reveals, shape=_SHAPES.get(name)
+        ),
+        prepare,
+    )
+
+
+def _read(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
+    return Command(
+        CommandSpec(name, arity, Access.READ, summary, READ_FLAGS, 1, 1, 1, shape=_SHAPES.get(name)), prepare
+    )
+
+
+COMMANDS = (
+    _write("SADD", -3, "Adds members to a set; returns how many are new.", _prepare_sadd),
+    _write("SREM", -3, "Removes members of a set.", partial(_prepare, Op.REMOVE_MEMBERS, _SET)),
+    _write(
+        "SPOP", -2, "Pops any member of a set, or COUNT.", partial(_prepare_pop, "spop", _SET, _ANY), True
+    ),
+    _read("SCARD", 2, "How many members a set has.", partial(_prepare, Op.COUNT_MEMBERS, _SET)),
+    _read("SISMEMBER", 3, "Whether a set has a member.", partial(_prepare, Op.GET_MEMBER, _SET)),
+    _read("SMEMBERS", 2, "The members of a set.", partial(_prepare, Op.ALL_MEMBERS, _SET)),
+    _write("HSET", -4, "Sets fields of a hash; returns how many are new.", _prepare_hset),
+    _write("HDEL", -3, "Removes fields of a hash.", partial(_prepare, Op.REMOVE_MEMBERS, _HASH)),
+    _read("HLEN", 2, "How many fields a hash has.", partial(_prepare, Op.COUNT_MEMBERS, _HASH)),
+    _read("HGET", 3, "A field of a hash.", partial(_prepare, Op.GET_MEMBER, _HASH)),
+    _read("HMGET", -3, "Fields of a hash.", partial(_prepare, Op.GET_MEMBERS, _HASH)),
+    _read("HGETALL", 2, "All fields of a hash and their values.", partial(_prepare, Op.ALL_MEMBERS, _HASH)),
+    _write(
+        "ZADD", -4, "Adds members with their scores to a sorted set; returns how many are new.", _prepare_zadd
+    ),
+    _write("ZREM", -3, "Removes members of a sorted set.", partial(_prepare, Op.REMOVE_MEMBERS, _SORTED)),
+    _write(
+        "ZPOPMIN",
+        -2,
+        "Pops the member with the lowest score, or COUNT.",
+        partial(_prepare_pop, "zpopmin", _SORTED, _LOWEST),
+        True,
+    ),
+    _write(
+        "ZPOPMAX",
+        -2,
+        "Pops the member with the highest score, or COUNT.",
+        partial(_prepare_pop, "zpopmax", _SORTED, _HIGHEST),
+        True,
+    ),
+    _read("ZCARD", 2, "How many members a sorted set has.", partial(_prepare, Op.COUNT_MEMBERS, _SORTED)),
+    _read("ZSCORE", 3, "The score of a member.", partial(_prepare, Op.GET_MEMBER, _SORTED)),
+    _read("ZRANGE", -4, "Members by their scores, from start to stop; REV, WITHSCORES.", _prepare_zrange),
+)
+
+INSTRUCTIONS = (
+    Instruction(Op.PUT_MEMBERS, 2, Access.WRITE, _put_members, _fits_put),
+    Instruction(Op.REMOVE_MEMBERS, 2, Access.WRITE, _remove_members, _fits),
+    Instruction(Op.POP_MEMBERS, 2, Access.WRITE, _pop_members, _fits_pop, stamped=True),
+    Instruction(Op.COUNT_MEMBERS, 2, Access.READ, _count_members, partial(_fits, least=0)),
+    Instruction(Op.GET_MEMBER, 2, Access.READ, _get_member, _fits),
+    Instruction(Op.GET_MEMBERS, 2, Access.READ, _get_members, _fits),
+    Instruction(Op.ALL_MEMBERS, 2, Access.READ, _all_members, partial(_fits, least=0)),
+    Instruction(Op.ZRANGE, 2, Access.READ, _zrange, _fits_zrange),
+)

@@ -1,0 +1,316 @@
+"""Key expiry as in Redis: SET with EX and related options, EXPIRE, TTL and PERSIST.
+
+By log time (sessions.py): commands that give a deadline end with a stamp, which is the leader's clock when it
+proposes them. A deadline in seconds from now counts from there. When one is due the leader adds an entry
+TICK, which does nothing but move log time on (node/expiry.py).
+"""
+
+from collections.abc import Callable
+from enum import IntEnum
+from functools import partial
+from typing import Any
+
+from faultlab.runtime.resp.encoder import Result, error_line
+from faultlab.runtime.resp.handler import CommandSpec, Kind
+from faultlab.systems.raft.kv.data.instruction import (
+    KEY_TOO_LONG,
+    MAX_KEY_BYTES,
+    MAX_VALUE_BYTES,
+    NOT_AN_INTEGER,
+    READ_FLAGS,
+    SYNTAX_ERROR,
+    UNSTAMPED,
+    VALUE_TOO_LONG,
+    WRITE_FLAGS,
+    Command,
+    Instruction,
+    Op,
+    Prepared,
+    are_integers,
+    are_keys,
+    are_values,
+    encode,
+    is_key,
+    parse_integer,
+    prepare_keys,
+)
+from faultlab.systems.raft.kv.data.keyspace import WRONG_TYPE, Keyspace
+from faultlab.systems.raft.kv.data.strings import ALL_SET_FLAGS, SetFlags, parse_set_flag, prepare_plain_set
+
+MAX_DEADLINE_MS = 2**53
+"""285,000 years; what is beyond is refused as Redis refuses an overflow."""
+
+
+class When(IntEnum):
+    """How a command specifies a key's deadline."""
+
+    KEEP = 0
+    """Keeps the existing deadline."""
+    AFTER = 1
+    """Milliseconds after the command's stamp."""
+    AT = 2
+    """Milliseconds since 1970."""
+
+
+class Condition(IntEnum):
+    """Options of EXPIRE, or-ed: what the deadline before must be."""
+
+    NX = 1
+    XX = 2
+    GT = 4
+    LT = 8
+
+
+_KEEP, _AFTER, _AT = int(When.KEEP), int(When.AFTER), int(When.AT)
+_SET_OPTIONS = {b"EX": (_AFTER, 1000), b"PX": (_AFTER, 1), b"EXAT": (_AT, 1000), b"PXAT": (_AT, 1)}
+_CONDITIONS = {condition.name.encode(): int(condition) for condition in Condition}
+_NX, _XX, _GT, _LT = map(int, Condition)
+_ALL_CONDITIONS = (0, _NX, _XX, _GT, _LT, _XX | _GT, _XX | _LT)
+
+
+def _invalid(name: str) -> str:
+    return error_line(f"ERR invalid expire time in '{name}' command")
+
+
+def _prepare_set(args: list[bytes]) -> Prepared:
+    """Prepares SET; without an expiry option it keeps its original encoding."""
+    if len(args) == 3:
+        return prepare_plain_set(args)
+    _, key, value, *options = args
+    flags, when, amount_ms, place = 0, -1, 0, 0
+    while place < len(options):
+        option = options[place].upper()
+        place += 1
+        timed = _SET_OPTIONS.get(option)
+        if timed is None and option != b"KEEPTTL":
+            flag = parse_set_flag(option)
+            if isinstance(flag, str):
+                return flag
+            flags |= flag
+            continue
+        if when >= 0 or (timed is not None and place == len(options)):
+            return SYNTAX_ERROR
+        when = _KEEP
+        if timed is not None:
+            amount = _amount("set", options[place], timed[1], least=1)
+            if isinstance(amount, str):
+                return amount
+            when, amount_ms = timed[0], amount
+            place += 1
+    if flags and flags not in ALL_SET_FLAGS:
+        return error_line("ERR syntax error: NX and XX exclude each other")
+    if when < 0:
+        return prepare_plain_set(args)
+    return _encode_set(key, value, flags, when, amount_ms)
+
+
+def _encode_set(key: bytes, value: bytes, flags: int, when: int, amount_ms: int) -> Prepared:
+    if len(key) > MAX_KEY_BYTES:
+        return KEY_TOO_LONG
+    if len(value) > MAX_VALUE_BYTES:
+        return VALUE_TOO_LONG
+    return encode((int(Op.SET_UNTIL), key, value, flags, when, amount_ms, UNSTAMPED))
+
+
+def _amount(command: str, text: bytes, unit_ms: int, least: int | None = None) -> int | str:
+    """Parses a time into milliseconds, or returns an error line."""
+    number = parse_integer(text)
+    if number is None:
+        return NOT_AN_INTEGER
+    amount_ms = number * unit_ms
+    if abs(amount_ms) > MAX_DEADLINE_MS or (least is not None and amount_ms < least):
+        return _invalid(command)
+    return amount_ms
+
+
+def _prepare_setex(name: str, unit_ms: int, args: list[bytes]) -> Prepared:
+    _, key, time, value = args
+    amount_ms = _amount(name, time, unit_ms, least=1)
+    return amount_ms if isinstance(amount_ms, str) else _encode_set(key, value, 0, _AFTER, amount_ms)
+
+
+def _prepare_expire(name: str, when: int, unit_ms: int, args: list[bytes]) -> Prepared:
+    _, key, time, *options = args
+    if len(key) > MAX_KEY_BYTES:
+        return KEY_TOO_LONG
+    amount_ms = _amount(name, time, unit_ms)
+    if isinstance(amount_ms, str):
+        return amount_ms
+    conditions = 0
+    for option in options:
+        condition = _CONDITIONS.get(option.upper())
+        if condition is None:
+            return error_line(f"ERR Unsupported option {option[:32].decode('utf-8', 'replace')}")
+        conditions |= condition
+    if conditions not in _ALL_CONDITIONS:
+        return error_line("ERR NX and XX, GT or LT options at the same time are not compatible")
+    return encode((int(Op.EXPIRE), key, when, amount_ms, conditions, UNSTAMPED))
+
+
+def _prepare_ttl(unit_ms: int, until: bool, args: list[bytes]) -> Prepared:
+    if len(args[1]) > MAX_KEY_BYTES:
+        return KEY_TOO_LONG
+    return encode((int(Op.TTL), args[1], unit_ms, int(until), UNSTAMPED))
+
+
+def _set_until(data: Keyspace, args: list[Any]) -> Result:
+    _, key, value, flags, when, amount_ms, _ = args
+    old = data.get(key)
+    gets = flags & SetFlags.GET
+    if gets and old is not None and type(old) is not bytes:
+        return WRONG_TYPE
+    stored = not (flags & SetFlags.NX and old is not None) and not (flags & SetFlags.XX and old is None)
+    if stored:
+        data[key] = value
+        if when != _KEEP:
+            data.expire_at(key, amount_ms if when == _AT else data.now_ms + amount_ms)
+    if gets:
+        return old  # type: ignore[return-value]
+    return "+OK" if stored else None
+
+
+def _expire(data: Keyspace, args: list[Any]) -> Result:
+    """Returns 1 if the deadline was set, or deleted the key at once."""
+    _, key, when, amount_ms, conditions, _ = args
+    if key not in data:
+        return 0
+    before = data.expires.get(key)
+    after = amount_ms if when == _AT else data.now_ms + amount_ms
+    if (
+        (conditions & _NX and before is not None)
+        or (conditions & _XX and before is None)
+        or (conditions & _GT and (before is None or after <= before))
+        or (conditions & _LT and before is not None and after >= before)
+    ):
+        return 0
+    data.expire_at(key, after)
+    return 1
+
+
+def _persist(data: Keyspace, args: list[Any]) -> Result:
+    return int(data.expires.pop(args[1], None) is not None)
+
+
+def _ttl(data: Keyspace, args: list[Any]) -> Result:
+    """-2: no such key; -1: no expiry. The remaining time is computed from the leader's timestamp; the key's
+    existence does not depend on it."""
+    _, key, unit_ms, until, stamp_ms = args
+    if key not in data:
+        return -2
+    deadline_ms = data.expires.get(key)
+    if deadline_ms is None:
+        return -1
+    now_ms = data.now_ms if stamp_ms == UNSTAMPED else max(data.now_ms, stamp_ms)
+    shown_ms = deadline_ms if until else max(0, deadline_ms - now_ms)
+    return shown_ms if unit_ms == 1 else (shown_ms + unit_ms // 2) // unit_ms
+
+
+def _tick(_data: Keyspace, _args: list[Any]) -> Result:
+    return "+OK"
+
+
+def _is_unstamped(args: list[Any]) -> bool:
+    return bool(args) and type(args[-1]) is int and args[-1] == UNSTAMPED
+
+
+def _fits_set_until(args: list[Any]) -> bool:
+    if len(args) != 6 or not _is_unstamped(args):
+        return False
+    _, _, flags, when, amount_ms, _ = args
+    return (
+        are_keys(args[:1])
+        and are_values(args[1:2])
+        and are_integers([flags, when, amount_ms])
+        and (flags == 0 or flags in ALL_SET_FLAGS)
+        and (amount_ms == 0 if when == _KEEP else when in (_AFTER, _AT) and 0 < amount_ms <= MAX_DEADLINE_MS)
+    )
+
+
+def _fits_expire(args: list[Any]) -> bool:
+    return (
+        len(args) == 5
+        and _is_unstamped(args)
+        and are_keys(args[:1])
+        and are_integers(args[1:2], _AFTER, _AT)
+        and are_integers(args[2:3], -MAX_DEADLINE_MS, MAX_DEADLINE_MS)
+        and are_integers(args[3:4])
+        and args[3] in _ALL_CONDITIONS
+    )
+
+
+def _fits_ttl(args: list[Any]) -> bool:
+    return (
+        len(args) == 4
+        and _is_unstamped(args)
+        and are_keys(args[:1])
+        and are_integers(args[1:3])
+        and args[1] in (1, 1000)
+        and args[2] in (0, 1)
+    )
+
+
+def _fits_tick(args: list[Any]) -> bool:
+    return len(args) == 1 and _is_unstamped(args)
+
+
+def _write(name: str, arity: int, summary: str, prepare: Callable[[list[bytes]], Prepared]) -> Command:
+    return Command(CommandSpec(name, arity, Kind.WRITE, summary, WRITE_FLAGS, 1, 1, 1), prepare)
+
+
+def _read(name: str, summary: str, unit_ms: int, until: bool) -> Command:
+    spec = CommandSpec(name, 2, Kind.READ, summary, READ_FLAGS, 1, 1, 1)
+    return Command(spec, partial(_prepare_ttl, unit_ms, until))
+
+
+COMMANDS = (
+    Command(
+        CommandSpec(
+            "SET",
+            -3,
+            Kind.WRITE,
+            "Sets a key; NX, XX, GET, EX, PX, EXAT, PXAT and KEEPTTL as in Redis.",
+            WRITE_FLAGS,
+            1,
+            1,
+            1,
+            b"GET",
+        ),
+        _prepare_set,
+    ),
+    _write("SETEX", 4, "Sets a key that expires after N seconds.", partial(_prepare_setex, "setex", 1000)),
+    _write(
+        "PSETEX", 4, "Sets a key that expires after N milliseconds.", partial(_prepare_setex, "psetex", 1)
+    ),
+    _write("EXPIRE", -3, "Expires a key after N seconds.", partial(_prepare_expire, "expire", _AFTER, 1000)),
+    _write(
+        "PEXPIRE",
+        -3,
+        "Expires a key after N milliseconds.",
+        partial(_prepare_expire, "pexpire", _AFTER, 1),
+    ),
+    _write(
+        "EXPIREAT",
+        -3,
+        "Expires a key at a Unix time in seconds.",
+        partial(_prepare_expire, "expireat", _AT, 1000),
+    ),
+    _write(
+        "PEXPIREAT",
+        -3,
+        "Expires a key at a Unix time in milliseconds.",
+        partial(_prepare_expire, "pexpireat", _AT, 1),
+    ),
+    _write("PERSIST", 2, "Has a key stay.", prepare_keys(Op.PERSIST)),
+    _read("TTL", "In how many seconds a key expires.", 1000, False),
+    _read("PTTL", "In how many milliseconds a key expires.", 1, False),
+    _read("EXPIRETIME", "The Unix time in seconds at which a key expires.", 1000, True),
+    _read("PEXPIRETIME", "The Unix time in milliseconds at which a key expires.", 1, True),
+)
+
+INSTRUCTIONS = (
+    Instruction(Op.SET_UNTIL, 2, Kind.WRITE, _set_until, _fits_set_until, stamped=True),
+    Instruction(Op.EXPIRE, 2, Kind.WRITE, _expire, _fits_expire, stamped=True),
+    Instruction(Op.PERSIST, 2, Kind.WRITE, _persist, is_key),
+    Instruction(Op.TTL, 2, Kind.READ, _ttl, _fits_ttl, stamped=True),
+    Instruction(Op.TICK, 2, Kind.WRITE, _tick, _fits_tick, stamped=True),
+)

@@ -1,0 +1,190 @@
+"""Which keys there are: DBSIZE, KEYS and SCAN, as in Redis.
+
+With logins, a listing contains only keys that the user may read: the receiving member appends the user's
+prefixes to the command (`confine`).
+"""
+
+from typing import Any
+
+from faultlab.runtime.resp.encoder import Result, error_line
+from faultlab.runtime.resp.handler import CommandSpec, Kind
+from faultlab.systems.raft.kv.data.glob import MAX_PATTERN_BYTES, compile_glob
+from faultlab.systems.raft.kv.data.instruction import (
+    MAX_REPLY_BYTES,
+    NOT_AN_INTEGER,
+    READ_FLAGS,
+    REPLY_TOO_LONG,
+    SYNTAX_ERROR,
+    Command,
+    Instruction,
+    Op,
+    Prepared,
+    are_integers,
+    encode,
+    parse_integer,
+)
+from faultlab.systems.raft.kv.data.key_index import BUCKETS
+from faultlab.systems.raft.kv.data.keyspace import Keyspace, index_of, type_name
+
+MAX_KEYS = 50_000
+"""The most keys that KEYS scans; more would block other clients."""
+MAX_COUNT = 5000
+"""The most keys that one SCAN examines, regardless of COUNT."""
+_DEFAULT_COUNT = 10
+_MAX_SCAN_BYTES = MAX_REPLY_BYTES // 8
+"""A SCAN returns once it has collected this many bytes of keys."""
+
+_PATTERN_TOO_LONG = error_line(f"ERR pattern is longer than {MAX_PATTERN_BYTES} bytes")
+_INVALID_CURSOR = error_line("ERR invalid cursor")
+
+
+def _prepare_dbsize(_args: list[bytes]) -> Prepared:
+    return encode((int(Op.DBSIZE),))
+
+
+def _prepare_keys(args: list[bytes]) -> Prepared:
+    if len(args[1]) > MAX_PATTERN_BYTES:
+        return _PATTERN_TOO_LONG
+    return encode((int(Op.KEYS), args[1], None))
+
+
+def _prepare_scan(args: list[bytes]) -> Prepared:
+    _, cursor, *options = args
+    if not cursor.isdigit() or len(cursor) > 20:
+        return _INVALID_CURSOR
+    pattern, count, kind = b"*", _DEFAULT_COUNT, b""
+    if len(options) % 2:
+        return SYNTAX_ERROR
+    for option, value in zip(options[::2], options[1::2], strict=True):
+        match option.upper():
+            case b"MATCH":
+                pattern = value
+            case b"TYPE":
+                kind = value.lower()
+            case b"COUNT":
+                number = parse_integer(value)
+                if number is None:
+                    return NOT_AN_INTEGER
+                if number < 1:
+                    return SYNTAX_ERROR
+                count = min(number, MAX_COUNT)
+            case _:
+                return SYNTAX_ERROR
+    if max(len(pattern), len(kind)) > MAX_PATTERN_BYTES:
+        return _PATTERN_TOO_LONG
+    return encode((int(Op.SCAN), min(int(cursor), BUCKETS + 1), pattern, count, kind, None))
+
+
+def _dbsize(data: Keyspace, _args: list[Any]) -> Result:
+    return len(data)
+
+
+def _keys(data: Keyspace, args: list[Any]) -> Result:
+    if len(data) > MAX_KEYS:
+        return error_line(
+            f"ERR KEYS scans at most {MAX_KEYS} keys and there are {len(data)}; SCAN goes through them step "
+            "by step"
+        )
+    _, pattern, prefixes = args
+    keys = _chosen(list(data), pattern, prefixes)
+    return REPLY_TOO_LONG if sum(map(len, keys)) > MAX_REPLY_BYTES else list[Result](keys)
+
+
+def _scan(data: Keyspace, args: list[Any]) -> Result:
+    """The next cursor, 0 at the end, and keys. There may be none.
+
+    A cursor is the number of the next bucket plus one; it stays while the index is being built.
+    """
+    _, cursor, pattern, count, kind, prefixes = args
+    index = index_of(data)
+    bucket = max(cursor - 1, 0)
+    if not index.build():
+        return [b"%d" % (bucket + 1), []]
+    found: list[bytes] = []
+    scanned = size = 0
+    while bucket < BUCKETS and scanned < count and size < _MAX_SCAN_BYTES:
+        keys = index.read(bucket, data)
+        bucket += 1
+        if keys:
+            scanned += len(keys)
+            keys = _chosen(keys, pattern, prefixes)
+            if kind:
+                keys = [key for key in keys if type_name(data[key]).encode() == kind]
+            size += sum(map(len, keys))
+            found += keys
+    return [b"%d" % (bucket + 1 if bucket < BUCKETS else 0), list[Result](found)]
+
+
+def _chosen(keys: list[bytes], pattern: bytes, prefixes: list[bytes] | None) -> list[bytes]:
+    if prefixes is not None:
+        begins = tuple(prefixes)
+        keys = [key for key in keys if key.startswith(begins)]
+    if pattern == b"*":
+        return keys
+    matches = compile_glob(pattern).fullmatch
+    return [key for key in keys if matches(key)]
+
+
+def _fits_dbsize(args: list[Any]) -> bool:
+    return not args
+
+
+def _fits_keys(args: list[Any]) -> bool:
+    return len(args) == 2 and _is_pattern(args[0]) and _are_prefixes(args[1])
+
+
+def _fits_scan(args: list[Any]) -> bool:
+    return (
+        len(args) == 5
+        and are_integers(args[:1], 0, BUCKETS + 1)
+        and _is_pattern(args[1])
+        and are_integers(args[2:3], 1, MAX_COUNT)
+        and _is_pattern(args[3])
+        and _are_prefixes(args[4])
+    )
+
+
+def _is_pattern(argument: object) -> bool:
+    return type(argument) is bytes and len(argument) <= MAX_PATTERN_BYTES
+
+
+def _are_prefixes(argument: object) -> bool:
+    if argument is None:
+        return True
+    return isinstance(argument, list) and all(type(prefix) is bytes for prefix in argument)
+
+
+_FLAGS = (*READ_FLAGS, "no_multi")
+"""Their replies may differ between members, so they are not allowed in transactions."""
+
+COMMANDS = (
+    Command(CommandSpec("DBSIZE", 1, Kind.READ, "How many keys there are.", READ_FLAGS), _prepare_dbsize),
+    Command(
+        CommandSpec(
+            "KEYS",
+            2,
+            Kind.READ,
+            "Keys that match a pattern; see SCAN.",
+            _FLAGS,
+            names_keys=True,
+        ),
+        _prepare_keys,
+    ),
+    Command(
+        CommandSpec(
+            "SCAN",
+            -2,
+            Kind.READ,
+            "CURSOR [MATCH PATTERN] [COUNT NUMBER] [TYPE TYPE]: all keys, step by step.",
+            _FLAGS,
+            names_keys=True,
+        ),
+        _prepare_scan,
+    ),
+)
+
+INSTRUCTIONS = (
+    Instruction(Op.DBSIZE, 2, Kind.READ, _dbsize, _fits_dbsize),
+    Instruction(Op.KEYS, 2, Kind.READ, _keys, _fits_keys),
+    Instruction(Op.SCAN, 2, Kind.READ, _scan, _fits_scan),
+)

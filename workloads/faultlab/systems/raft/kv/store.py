@@ -1,0 +1,283 @@
+"""The replicated state machine: a key-value map that changes only by commands in log order.
+
+It is deterministic: the same log gives the same map, sessions, results and digest on every member. It uses no
+randomness or connection state, and takes the time from the log (`sessions`).
+"""
+
+import hashlib
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, ClassVar
+
+import msgspec
+
+from faultlab import __version__
+from faultlab.runtime.resp.encoder import Result, error_line
+from faultlab.runtime.resp.handler import Kind
+from faultlab.systems.raft.core.messages import Entry
+from faultlab.systems.raft.errors import NewerVersion
+from faultlab.systems.raft.kv.data.collection import Collection
+from faultlab.systems.raft.kv.data.instruction import MAX_REPLY_BYTES as MAX_REPLY_BYTES
+from faultlab.systems.raft.kv.data.instruction import UNSTAMPED, Instruction, Op
+from faultlab.systems.raft.kv.data.keyspace import GENERATIONS, Keyspace
+from faultlab.systems.raft.kv.data.table import INSTRUCTIONS
+from faultlab.systems.raft.kv.log_digest import LogDigest
+from faultlab.systems.raft.kv.sessions import New, Sessions, fingerprint_of, size_of_result
+from faultlab.systems.raft.kv.snapshot import FrozenStore, read_chunks
+from faultlab.systems.raft.kv.watched import WatchedKeys
+from faultlab.systems.raft.rules import Rule
+
+_decode = msgspec.msgpack.Decoder(list).decode
+_encode = msgspec.msgpack.Encoder().encode
+_EXEC = int(Op.EXEC)
+
+_ANSWERS_TOO_LONG = error_line(
+    f"ERR this command was carried out, but the answers of its transaction are longer than {MAX_REPLY_BYTES}"
+    " bytes together"
+)
+
+_NO_COMMAND = b"\xc1"
+"""No command's encoding begins so: it tells entries of other kinds apart in the digest."""
+
+_Function = Callable[[Keyspace, list[Any]], Result]
+
+_FIRST: dict[int, _Function] = {
+    op: row.run for op, row in INSTRUCTIONS.items() if row.since == 1 and row.kind is Kind.WRITE
+}
+"""The operations that every version supports. Nearly all entries use them."""
+_READ: dict[int, _Function] = {op: row.run for op, row in INSTRUCTIONS.items() if row.kind is Kind.READ}
+
+
+class KeyValueStore:
+    """The key-value state machine and its applied position in the log."""
+
+    _quick: ClassVar[Mapping[int, _Function]] = _FIRST
+    """The operations applied on the fast path, without further checks."""
+
+    def __init__(
+        self, break_rule: Rule | None = None, *, own_clock_ms: Callable[[], int] | None = None
+    ) -> None:
+        """`own_clock_ms` (wall clock, milliseconds) is what the rule `expireByOwnClock` expires by."""
+        self._data = Keyspace()
+        self._digest = LogDigest()
+        self._keep_sessions = break_rule != "snapshotWithoutSessions"
+        by_own_clock = break_rule == "expireByOwnClock"
+        if by_own_clock and own_clock_ms is None:
+            raise ValueError("the rule expireByOwnClock needs own_clock_ms")
+        self._sessions = Sessions(
+            ignore_numbers=break_rule == "forgetSession", own_clock_ms=own_clock_ms if by_own_clock else None
+        )
+        self._methods: dict[int, Callable[[list[Any]], Result]] = {
+            Op.SESSION_OPEN: self._open_session,
+            Op.SESSION_CLOSE: self._close_session,
+            Op.REQ: self._request,
+            Op.WATCH: self._watch,
+            Op.EXEC: self._transact,
+        }
+        self._watched = WatchedKeys()
+        self._first = self._quick
+        """The fast path; empty while keys are watched, because each write must then be checked."""
+        self.log_version = 1
+        """The version of the log format that this state needs: the latest that a command applied so far came
+        with. Members with an older program cannot use it."""
+        self.applied_index = 0
+        self.applied_term = 0
+
+    def __len__(self) -> int:
+        return len(self._data)
+
+    @property
+    def sessions(self) -> int:
+        """How many clients' sessions are open."""
+        return len(self._sessions)
+
+    @property
+    def expiring(self) -> int:
+        """How many keys have a deadline."""
+        return len(self._data.expires)
+
+    def is_due(self, now_ms: int) -> bool:
+        """Whether a key would expire at log time `now_ms`."""
+        return self._data.is_due(now_ms)
+
+    def apply(self, entry: Entry) -> Result:
+        """Applies the next entry of the log; one that is no command changes nothing else and answers None.
+
+        Entries come in order, each once.
+        """
+        index, data = entry.index, entry.data
+        assert index == self.applied_index + 1, f"entry {index} applied after {self.applied_index}"
+        self.applied_index = index
+        self.applied_term = term = entry.term
+        if entry.kind:
+            self._digest.add(index, term, _NO_COMMAND + data)
+            return None
+        self._digest.add(index, term, data)
+        if not data:
+            return None
+        args = _decode(data)
+        function = self._first.get(args[0])
+        return function(self._data, args) if function is not None else self._perform_other(args)
+
+    def read(self, command: bytes) -> Result:
+        """Answers a reading command from the map as it is."""
+        args = _decode(command)
+        return _READ[args[0]](self._data, args)
+
+    def value(self, key: bytes) -> bytes | None:
+        """Returns the local, possibly stale, value of a string key; None for any other key."""
+        value = self._data.get(key)
+        return value if isinstance(value, bytes) else None
+
+    def members(self, key: bytes) -> Iterable[bytes]:
+        """Returns the local, possibly stale, members of a set, oldest first; nothing for any other key."""
+        value = self._data.get(key)
+        return value.items if isinstance(value, Collection) and value.kind == "set" else ()
+
+    def digest(self) -> str:
+        """A hash, in hex, over every entry applied so far: index, term and data."""
+        return self._digest.hex()
+
+    def freeze(self) -> FrozenStore:
+        """The state as it is now: a shallow copy, some milliseconds for 100,000 keys."""
+        frozen = self._frozen(with_sessions=self._keep_sessions)
+        self._data.generation = next(GENERATIONS)
+        return frozen
+
+    def restore(self, chunks: Iterable[bytes]) -> None:
+        """Takes the state that `FrozenStore.chunks` wrote, however it is cut, in place of its own.
+
+        Raises BadState, and then nothing has changed. To read a large one elsewhere than on the loop:
+        `read_chunks` there, `become` here.
+        """
+        self.become(read_chunks(chunks))
+
+    def become(self, frozen: FrozenStore) -> None:
+        """Takes a frozen state in place of its own; the frozen one stays as it is."""
+        self._data = Keyspace(frozen.data, frozen.expires, frozen.log_time_ms)
+        self.log_version = frozen.log_version
+        self._watched = WatchedKeys(frozen.watched)
+        self._first = {} if self._watched else self._quick
+        self._sessions.replace(frozen.sessions, frozen.log_time_ms)
+        self._digest = LogDigest(frozen.applied_index, frozen.applied_term, frozen.digest)
+        self.applied_index = frozen.applied_index
+        self.applied_term = frozen.applied_term
+
+    def fingerprint(self) -> str:
+        """Returns a hex hash of the whole state, including sessions. Takes time proportional to its size."""
+        whole = hashlib.blake2b(digest_size=16)
+        for chunk in self._frozen(with_sessions=True).chunks():
+            whole.update(chunk)
+        return whole.hexdigest()
+
+    def _frozen(self, *, with_sessions: bool) -> FrozenStore:
+        sessions = self._sessions.freeze()
+        return FrozenStore(
+            self.applied_index,
+            self.applied_term,
+            self._digest.state(),
+            self._sessions.log_time_ms,
+            dict(self._data),
+            sessions if with_sessions else (),
+            self.log_version,
+            self._data.expires.copy(),
+            self._watched.freeze(),
+        )
+
+    def _perform(self, args: list[Any]) -> Result:
+        function = self._first.get(args[0])
+        return function(self._data, args) if function is not None else self._perform_other(args)
+
+    def _perform_other(self, args: list[Any]) -> Result:
+        """Applies an operation off the fast path; raises NewerVersion for an unknown one."""
+        op = args[0]
+        method = self._methods.get(op)
+        if method is not None:
+            return method(args)
+        row = INSTRUCTIONS.get(op)
+        if row is None:
+            raise NewerVersion(
+                f"entry {self.applied_index} of the log holds command {op!r:.40}, which version"
+                f" {__version__} does not know: a newer one wrote it. Run that here, the data is intact"
+            )
+        self.log_version = max(self.log_version, row.since)
+        if row.stamped and args[-1] != UNSTAMPED:
+            self._advance(args[-1])
+        if self._watched and row.kind is Kind.WRITE:
+            return self._perform_watched(row, args)
+        return row.run(self._data, args)
+
+    def _perform_watched(self, row: Instruction, args: list[Any]) -> Result:
+        """Runs the command and marks the watched keys that it wrote, even with an unchanged value."""
+        data, watched = self._data, self._watched
+        keys = [key for key in args[row.keys] if key in watched]
+        before = [(data.get(key), data.expires.get(key)) for key in keys]
+        result = row.run(data, args)
+        if not (isinstance(result, str) and result.startswith("-")):
+            for key, (value, deadline_ms) in zip(keys, before, strict=True):
+                same = (value is None or type(value) is bytes) and data.get(key) == value
+                if result == "+OK" or not same or data.expires.get(key) != deadline_ms:
+                    watched.changed(key, self.applied_index)
+        return result
+
+    def _watch(self, args: list[Any]) -> Result:
+        """Starts watching keys; returns the index that the transaction must present."""
+        self.log_version = max(self.log_version, 2)
+        self._watched.watch(args[1:], self.applied_index)
+        self._first = {}
+        return self.applied_index
+
+    def _transact(self, args: list[Any]) -> Result:
+        """Runs a transaction and returns its replies; None, without any effect, if a watched key changed."""
+        _, watches, commands, stamp_ms = args
+        self.log_version = max(self.log_version, 2)
+        if stamp_ms != UNSTAMPED:
+            self._advance(stamp_ms)
+        whole = self._watched.settle(list(zip(watches[::2], watches[1::2], strict=True)))
+        if not self._watched:
+            self._first = self._quick
+        if not whole:
+            return None
+        answers: list[Result] = []
+        size = 0
+        for command in commands:
+            answer = self._perform(_decode(command))
+            size += size_of_result(answer)
+            answers.append(answer if size <= MAX_REPLY_BYTES else _ANSWERS_TOO_LONG)
+        return answers
+
+    def _advance(self, stamp_ms: int) -> None:
+        """Advances log time, and expires sessions and keys."""
+        self._sessions.advance(stamp_ms)
+        data = self._data
+        if not data.expires:
+            if stamp_ms > data.now_ms:
+                data.now_ms = stamp_ms
+            return
+        for key in data.pass_time(stamp_ms):
+            if key in self._watched:
+                self._watched.changed(key, self.applied_index)
+
+    def _open_session(self, args: list[Any]) -> Result:
+        _, ttl_ms, *user, stamp_ms = args
+        self._advance(stamp_ms)
+        self._sessions.open(self.applied_index, user[0] if user else "", ttl_ms)
+        return self.applied_index
+
+    def _close_session(self, args: list[Any]) -> Result:
+        _, session, *user, stamp_ms = args
+        self._advance(stamp_ms)
+        return int(self._sessions.close(session, user[0] if user else ""))
+
+    def _request(self, args: list[Any]) -> Result:
+        """Applies a write once for each number of a session (thesis, section 6.3)."""
+        _, session, number, command, *user, stamp_ms = args
+        sessions = self._sessions
+        self._advance(stamp_ms)
+        # A transaction that is sent again has watched its keys again, under other indexes.
+        fingerprint = fingerprint_of(command if command[1] != _EXEC else _encode(_decode(command)[2]))
+        kept = sessions.recall(session, user[0] if user else "", number, fingerprint)
+        if not isinstance(kept, New):
+            return kept
+        reply = self._perform(_decode(command))
+        sessions.keep(session, number, fingerprint, reply)
+        return reply

@@ -1,0 +1,81 @@
+"""Keys that clients watch before a transaction (WATCH), as part of the replicated state.
+
+WATCH is an entry of the log, and its index is what the client's member remembers. A transaction names the
+keys that it watched with those indexes, and happens only if no entry behind them has changed one. The watched
+keys and their last changes are replicated, so watches survive leader changes.
+
+A watch ends with its transaction, or when its client gives it up or leaves. One whose member has died with
+it stays until MAX_WATCHED_KEYS others, or MAX_WATCHED_BYTES, have come. Then it is forgotten, and its
+transaction, should it come after all, does not happen: clients of optimistic transactions try again anyway.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from faultlab.systems.raft.errors import BadState
+
+MAX_WATCHED_KEYS = 10_000
+MAX_WATCHED_BYTES = 16 * 1024 * 1024
+
+
+class WatchedKeys:
+    """Tracks each watched key's number of watchers and the index of its last change, initially that of the
+    watch. The most recently watched key comes last."""
+
+    def __init__(self, keys: Mapping[bytes, tuple[int, int]] | None = None) -> None:
+        self._keys: dict[bytes, tuple[int, int]] = dict(keys or {})
+        self._bytes = sum(map(len, self._keys))
+
+    def __len__(self) -> int:
+        return len(self._keys)
+
+    def __contains__(self, key: bytes) -> bool:
+        return key in self._keys
+
+    def watch(self, keys: Iterable[bytes], index: int) -> None:
+        """The entry at `index` begins to watch them."""
+        for key in dict.fromkeys(keys):
+            watchers, changed = self._forget(key) or (0, index)
+            self._keys[key] = watchers + 1, changed
+            self._bytes += len(key)
+        while len(self._keys) > MAX_WATCHED_KEYS or self._bytes > MAX_WATCHED_BYTES:
+            self._forget(next(iter(self._keys)))
+
+    def changed(self, key: bytes, index: int) -> None:
+        """The entry at `index` has changed a key that is watched."""
+        self._keys[key] = self._keys[key][0], index
+
+    def settle(self, watches: Sequence[tuple[bytes, int]]) -> bool:
+        """Ends these watches, each a key and the index of its WATCH; whether none of the keys has changed."""
+        whole = True
+        for key, index in watches:
+            found = self._keys.get(key)
+            if found is None or found[1] > index:
+                whole = False
+            if found is not None and found[0] > 1:
+                self._keys[key] = found[0] - 1, found[1]
+            else:
+                self._forget(key)
+        return whole
+
+    def freeze(self) -> dict[bytes, tuple[int, int]]:
+        """Returns a copy for a snapshot."""
+        return self._keys.copy()
+
+    def _forget(self, key: bytes) -> tuple[int, int] | None:
+        found = self._keys.pop(key, None)
+        if found is not None:
+            self._bytes -= len(key)
+        return found
+
+
+def read_watches(fields: Sequence[object]) -> dict[bytes, tuple[int, int]]:
+    """Parses a snapshot's flat list of (key, watchers, index); raises BadState."""
+    keys, watchers, indexes = fields[::3], fields[1::3], fields[2::3]
+    if len(keys) != len(indexes):
+        raise BadState("the snapshot has watched keys without their numbers; it is damaged")
+    watches: dict[bytes, tuple[int, int]] = {}
+    for key, count, index in zip(keys, watchers, indexes, strict=True):
+        if type(key) is not bytes or type(count) is not int or type(index) is not int:
+            raise BadState("the snapshot has watched keys that cannot be read; it is damaged")
+        watches[key] = count, index
+    return watches

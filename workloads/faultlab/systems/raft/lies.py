@@ -1,0 +1,56 @@
+"""A leader that equivocates: every second follower gets another value in each SET, under the same index and
+term. Raft compares only those two numbers, so nobody notices, and nothing ever repairs it.
+"""
+
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from faultlab.runtime.lies import LieSwitch, forged
+from faultlab.systems.raft.core.configuration import NodeId
+from faultlab.systems.raft.core.messages import Append, EntryKind, Message, encode
+from faultlab.systems.raft.kv.commands import MAX_VALUE_BYTES, Op
+from faultlab.systems.raft.node.raft_node import RaftNode
+
+LIES: Final = ("equivocate",)
+
+
+class Equivocator:
+    """Replaces the node's encoder while the lie lasts, so an honest member pays nothing per message."""
+
+    def __init__(self, node: RaftNode, switch: LieSwitch) -> None:
+        self._node, self._switch = node, switch
+
+    def ticks(self, count: int) -> None:
+        """Looks for an order, and ticks the node."""
+        self._node.encode_entries = encode if self._switch.current() is None else self._encode
+        self._node.ticks(count)
+
+    def _encode(self, messages: list[Message]) -> bytes:
+        return encode(messages if self._switch.current() is None else list(map(self._retell, messages)))
+
+    def _retell(self, message: Message) -> Message:
+        if not isinstance(message, Append) or not self._is_deceived(message.to):
+            return message
+        entries = [
+            replace(entry, data=forge(entry.data)) if entry.kind == EntryKind.COMMAND else entry
+            for entry in message.entries
+        ]
+        if entries != message.entries:
+            self._switch.told()
+        return replace(message, entries=entries)
+
+    def _is_deceived(self, follower: NodeId) -> bool:
+        followers = sorted(set(self._node.core.configuration.addresses) - {self._node.member_id})
+        return follower in followers[::-2]
+
+
+def forge(command: bytes) -> bytes:
+    """Changes the value of a plain SET, also within a session. Other commands stay as they are."""
+    match msgspec.msgpack.decode(command) if command else None:
+        case [Op.SET, key, value]:
+            return msgspec.msgpack.encode((int(Op.SET), key, forged(value)[:MAX_VALUE_BYTES]))
+        case [Op.REQ, session, number, inner, *rest]:
+            return msgspec.msgpack.encode((int(Op.REQ), session, number, forge(inner), *rest))
+    return command

@@ -1,0 +1,114 @@
+"""Drives requested membership changes and leadership transfers to completion."""
+
+from collections.abc import Callable, Collection
+
+from faultlab.contract.member import RaftConfig
+from faultlab.systems.raft.core.configuration import NodeId, name_of
+from faultlab.systems.raft.core.raft import Raft
+from faultlab.systems.raft.core.transfer import REST_IN_ELECTION_TIMEOUTS
+from faultlab.systems.raft.errors import RaftError
+from faultlab.systems.raft.node.membership import (
+    Blocked,
+    Goal,
+    HandOver,
+    Propose,
+    Reached,
+    Step,
+    Wait,
+    choose_successor,
+    next_step,
+)
+from faultlab.systems.raft.node.version_gate import VersionGate
+
+
+class Changes:
+    """One member's membership changes. Requests are forgotten with the leadership, so callers repeat them."""
+
+    def __init__(
+        self,
+        config: RaftConfig,
+        core: Raft,
+        member_id: NodeId,
+        is_reachable: Callable[[NodeId], bool],
+        wake: Callable[[], None],
+        time: Callable[[], float],
+        gate: VersionGate,
+    ) -> None:
+        """`is_reachable(id)`: there is a connection to it. `wake()`: the core was asked for something.
+        `time()`: in seconds, never going back."""
+        self._core = core
+        self._member_id = member_id
+        self._priorities = config.priorities
+        self._is_reachable = is_reachable
+        self._wake = wake
+        self._time = time
+        self._gate = gate
+        self._goal: Goal | None = None
+        self._rest_s = REST_IN_ELECTION_TIMEOUTS * config.election_timeout_ms / 1000
+        self._rest_until_s = 0.0
+        """The earliest time of the next transfer for a membership change; each transfer stalls clients."""
+
+    def want(self, goal: Goal) -> Step:
+        """Takes a goal in place of any before, and the first step towards it; one that is Blocked is
+        forgotten. Leaders only."""
+        step = self._step(goal)
+        self._goal = None if isinstance(step, Reached | Blocked) else goal
+        return step
+
+    def advance(self) -> None:
+        """Takes the next step towards the goal if possible; called periodically."""
+        if self._core.role != "leader":
+            self._goal, self._rest_until_s = None, 0.0
+        elif self._goal is not None:
+            self.want(self._goal)
+
+    def hand_over(self, candidates: Collection[NodeId] | None = None) -> NodeId | None:
+        """Begins to transfer the leadership to the best of these voters (None: of all) that can be reached;
+        returns the target, or None. Raises Busy while it is being transferred to another."""
+        core = self._core
+        voters = core.configuration.voters if candidates is None else candidates
+        there = [voter for voter in voters if voter != self._member_id and self._is_reachable(voter)]
+        to = choose_successor(there, core.progress, self._priorities)
+        if to is not None:
+            core.transfer(to)
+            self._wake()
+        return to
+
+    def voter_named(self, name: str) -> NodeId | None:
+        """The id of the voter of that name."""
+        return next((i for i in self._core.configuration.voters if name_of(i) == name), None)
+
+    def _step(self, goal: Goal) -> Step:
+        core, outdated = self._core, self._gate.outdated
+        step = next_step(
+            goal,
+            core.configuration,
+            self._member_id,
+            pending=core.configuration_index > core.commit,
+            caught_up=core.learners_caught_up - outdated,
+            # A process that hangs keeps its connections: it counts only as long as it responds.
+            reachable=[peer for peer in core.following if self._is_reachable(peer)],
+            next_index=core.last_index + 1,
+        )
+        if type(step) is Wait and (learners := outdated & set(core.configuration.learners)):
+            return Wait(f"{', '.join(sorted(learners))} to run this version: its own is too old for the log")
+        try:
+            if isinstance(step, Propose):
+                core.propose_configuration(step.configuration)
+                self._wake()
+                return Wait(f"the configuration of {step.configuration.describe()} to be committed")
+            if isinstance(step, HandOver):
+                return self._make_way(step)
+        except RaftError as error:
+            return Wait(str(error))
+        return step
+
+    def _make_way(self, step: HandOver) -> Step:
+        """Hands over so that the members can change, unless that came to nothing a short while ago."""
+        if not self._core.transferring:
+            now_s = self._time()
+            if now_s < self._rest_until_s:
+                return Blocked("another attempt to hand over, because the last one failed")
+            self._rest_until_s = now_s + self._rest_s
+            self.hand_over(step.candidates)
+        return step

@@ -1,0 +1,128 @@
+"""Reports a member's events to the lab, including the checkpoints used to compare members."""
+
+from typing import Any, Final
+
+import msgspec
+
+from faultlab.contract.facts.common import Campaign
+from faultlab.contract.member import MemberEvent, Weight
+from faultlab.runtime.clock import Clock
+from faultlab.runtime.events import EventRing
+from faultlab.systems.raft.core.configuration import name_of
+from faultlab.systems.raft.core.messages import SnapshotMeta
+from faultlab.systems.raft.core.ready import CoreEvent
+from faultlab.systems.raft.kv.store import KeyValueStore
+
+MIN_STRIDE = 64
+MAX_STRIDE = 65_536
+_MIN_INTERVAL_NS = 50_000_000
+_MAX_INTERVAL_NS = 500_000_000
+
+_WORDS: Final[dict[str, tuple[Weight, str]]] = {
+    "Started": ("detail", "started"),
+    "RoleChanged": ("detail", "is now {role} in term {term}"),
+    "LeaderLost": ("news", "lost its leader"),
+    "ElectionStarted": ("news", "campaigns in term {term}"),
+    "LeaderElected": ("news", "was elected leader in term {term}"),
+    "LeaderKnown": ("detail", "follows {leader} in term {term}"),
+    "Applied": ("checkpoint", "has applied the log up to index {index}"),
+    "ConfigurationChanged": ("news", "uses the member list from index {index}"),
+    "SnapshotTaken": ("detail", "has a snapshot of everything up to index {index}"),
+    "SnapshotInstalled": ("news", "installed its leader's snapshot up to index {index}"),
+    "SnapshotRefused": ("news", "refused the snapshot of {leader} up to index {index}"),
+    "LeadershipTransfer": ("news", "hands over to {leader}"),
+    "InvariantViolated": ("alarm", "detected a broken invariant"),
+}
+"""The weight and message template of each event type."""
+_WORDS_OF_A_LEADER: Final[dict[str, tuple[Weight, str]]] = {
+    "LeaderLost": ("news", "stopped leading"),
+    "RoleChanged": ("news", "had to stop leading: it learnt of the later term {term}"),
+}
+"""The templates used when the event ends this member's own leadership."""
+
+
+class EventReporter:
+    """Turns what happens into `MemberEvent`s.
+
+    `Applied` checkpoints are emitted at indexes that are multiples of a stride, never by time, so that
+    members report the same ones. The stride doubles when checkpoints come more often than every 50 ms and
+    halves when less often than every 500 ms, and is always a power of two: members with different strides
+    share the multiples of the larger.
+    """
+
+    def __init__(self, member: str, clock: Clock, tick_s: float, incarnation: str) -> None:
+        """`incarnation` distinguishes this process from others of the same member."""
+        self._member = member
+        self._tick_s = tick_s
+        self._clock = clock
+        self.incarnation = incarnation
+        self.events: EventRing[MemberEvent] = EventRing()
+        self.stride = MIN_STRIDE
+        self._last_checkpoint_ns = 0
+        self._leads = False
+        """It was elected, and has not reported stepping down since."""
+
+    def started(self, term: int, detail: str) -> None:
+        """Reports the start of the process."""
+        self._add("Started", term, detail=detail)
+
+    def core(self, event: CoreEvent) -> None:
+        """Reports an event of the core."""
+        detail = event.detail
+        if event.ticks is not None:
+            detail = f"{detail} for {event.ticks * self._tick_s * 1000:.0f} ms"
+        words = _WORDS_OF_A_LEADER.get(event.type) if self._leads else None
+        self._leads = event.type == "LeaderElected" or (self._leads and words is None)
+        campaign = Campaign(event.detail) if event.type == "ElectionStarted" and event.detail else None
+        self._add(
+            event.type,
+            event.term,
+            words,
+            role=event.role,
+            leader=None if event.leader is None else name_of(event.leader),
+            index=event.index,
+            detail=detail,
+            facts=None if campaign is None else campaign.as_json(),
+        )
+
+    def snapshot_taken(self, meta: SnapshotMeta, detail: str) -> None:
+        """Reports a durable snapshot."""
+        self._add("SnapshotTaken", meta.term, index=meta.index, detail=detail)
+
+    def checkpoint(self, store: KeyValueStore) -> None:
+        """Called after each applied entry whose index is a multiple of `stride`."""
+        now_ns = self._clock.monotonic_ns()
+        since_ns = now_ns - self._last_checkpoint_ns
+        self._last_checkpoint_ns = now_ns
+        self._add("Applied", store.applied_term, index=store.applied_index, digest=store.digest())
+        if since_ns < _MIN_INTERVAL_NS:
+            self.stride = min(2 * self.stride, MAX_STRIDE)
+        elif since_ns > _MAX_INTERVAL_NS:
+            self.stride = max(self.stride // 2, MIN_STRIDE)
+
+    def _add(self, kind: str, term: int, words: tuple[Weight, str] | None = None, **fields: Any) -> None:
+        weight, template = words or _WORDS[kind]
+        message = f"{self._member} {template.format(term=term, **fields)}"
+        detail = fields.get("detail")
+        self.events.add(
+            MemberEvent(
+                id=self.events.next_id,
+                member=self._member,
+                type=kind,
+                term=term,
+                wall_time=self._clock.wall_time(),
+                monotonic_ns=self._clock.monotonic_ns(),
+                incarnation=self.incarnation,
+                message=f"{message} ({detail})" if detail else message,
+                weight=weight,
+                **fields,
+            )
+        )
+
+
+def describe(event: CoreEvent) -> str:
+    """Formats an event as a log line."""
+    fields = msgspec.structs.asdict(event)
+    kind = fields.pop("type")
+    del fields["configuration"]
+    return " ".join([kind, *(f"{key}={value}" for key, value in fields.items() if value is not None)])

@@ -1,0 +1,54 @@
+"""Drives key expiry: the leader writes the time into the log once a deadline is reached.
+
+Members read no clock, so only a timestamped entry expires a key (sessions.py). If there is none, the leader
+appends a TICK: before the requests that it is about to serve, or within one timer tick. Without a leader
+nothing expires.
+"""
+
+from collections.abc import Callable
+
+from faultlab.systems.raft.core.raft import Raft
+from faultlab.systems.raft.kv.commands import stamp
+from faultlab.systems.raft.kv.data.instruction import UNSTAMPED, Op, encode
+from faultlab.systems.raft.kv.store import KeyValueStore
+
+_TICK = encode((int(Op.TICK), UNSTAMPED))
+
+
+class Deadlines:
+    """Decides when this member, as leader, proposes a TICK."""
+
+    def __init__(self, core: Raft, store: KeyValueStore, wall_ms: Callable[[], int]) -> None:
+        self._core = core
+        self._store = store
+        self._wall_ms = wall_ms
+        self._term = self._index = self._stamp_ms = 0
+        """The term, index and timestamp of the latest TICK proposed here."""
+
+    def tick(self, now_ms: int) -> bytes | None:
+        """Returns the TICK to propose before requests that arrive at `now_ms`; None if no key is due."""
+        store = self._store
+        if not store.expiring or not store.is_due(now_ms) or (self.awaited and self._stamp_ms == now_ms):
+            return None
+        self._stamp_ms = now_ms
+        return stamp(_TICK, now_ms)
+
+    def proposed(self, index: int, term: int) -> None:
+        """Records the log position of the command that `tick` returned."""
+        self._index, self._term = index, term
+
+    @property
+    def awaited(self) -> int:
+        """The index of a TICK that is under way, which reads are to wait for; 0 without one."""
+        under_way = self._index > self._store.applied_index and self._term == self._core.term
+        return self._index if under_way else 0
+
+    def are_due(self) -> bool:
+        """Whether this leader must propose a TICK though nobody asks for anything."""
+        store = self._store
+        return (
+            store.expiring > 0
+            and self._core.role == "leader"
+            and not self.awaited
+            and store.is_due(self._wall_ms())
+        )

@@ -1,0 +1,273 @@
+"""Routes the requests of one turn: proposes, reads, forwards, briefly holds or refuses them.
+
+A refusal is definite: nothing happened. Requests are held during a leadership transfer (thesis, 3.10), and
+for two heartbeats without a leader, so that clients see a short wait instead of an error. After that they are
+refused, since a definite failure is more useful than a long uncertainty. So is any request held for half its
+timeout, however often leadership has moved.
+"""
+
+import math
+from collections.abc import Callable
+
+from faultlab.contract.member import RaftConfig
+from faultlab.runtime.resp.encoder import error_line
+from faultlab.runtime.resp.handler import Kind, Slot
+from faultlab.runtime.resp.transaction import DiscardedSlot
+from faultlab.systems.raft.core.configuration import NodeId, name_of
+from faultlab.systems.raft.core.raft import Raft
+from faultlab.systems.raft.errors import Busy, NotLeader
+from faultlab.systems.raft.kv.commands import is_stamped, stamp
+from faultlab.systems.raft.kv.data.table import LOG_VERSION
+from faultlab.systems.raft.kv.store import KeyValueStore
+from faultlab.systems.raft.node.expiry import Deadlines
+from faultlab.systems.raft.node.forwarding import Forwarder, Request
+from faultlab.systems.raft.node.host import Scheduler
+from faultlab.systems.raft.node.proposals import MAX_PROPOSALS, Proposals
+from faultlab.systems.raft.node.version_gate import VersionGate
+from faultlab.systems.raft.node.waiting_reads import MAX_WAITING_READS, WaitingReads
+
+MAX_TURN_BYTES = 64 * 1024 * 1024
+"""Requests that are taken in and not started; more are refused with -BUSY."""
+_KEPT_HEARTBEATS = 2
+
+_NO_LEADER = error_line("NOTLEADER no leader is known here; nothing happened, try again")
+_NOT_LEADER = error_line("NOTLEADER this member does not lead; nothing happened, try again")
+_KEPT_TOO_LONG = error_line("BUSY the leadership was not settled in time; nothing happened, try again later")
+_TURN_FULL = error_line(
+    f"BUSY more than {MAX_TURN_BYTES} bytes of requests at once; nothing happened, try again later"
+)
+_NOBODY = DiscardedSlot()
+_TOO_MANY = f"{MAX_PROPOSALS} writes wait to be decided"
+_TOO_MANY_READS = error_line(
+    f"BUSY {MAX_WAITING_READS} reads wait to be answered; nothing happened, try again later"
+)
+
+
+class Requests:
+    """The requests of one member's clients, and those that other members have passed on to it."""
+
+    def __init__(
+        self,
+        config: RaftConfig,
+        core: Raft,
+        scheduler: Scheduler,
+        wall_ms: Callable[[], int],
+        proposals: Proposals,
+        reads: WaitingReads,
+        forwarder: Forwarder,
+        gate: VersionGate,
+        store: KeyValueStore,
+        no_room: Callable[[], str | None],
+    ) -> None:
+        """`wall_ms`: what commands that depend on the time are stamped with. `no_room()`: why nothing more
+        can be written at the moment; None when it can."""
+        self._core = core
+        self._scheduler = scheduler
+        self._wall_ms = wall_ms
+        self._proposals = proposals
+        self._reads = reads
+        self._forwarder = forwarder
+        self._gate = gate
+        self._store = store
+        self._deadlines = Deadlines(core, store, wall_ms)
+        self._no_room = no_room
+        self._forwards = config.on_follower == "forward"
+        self._lease = config.reads == "lease"
+        self._reads_anywhere = config.reads == "follower"
+        self._keep_s = _KEPT_HEARTBEATS * config.heartbeat_interval_ms / 1000
+        self.patience_s = max(2.0, 4 * config.election_timeout_ms / 1000)
+        """How long a request may stay undecided before its client gets an unknown outcome."""
+        self._own: list[Request] = []
+        self._forwarded: list[Request] = []
+        self._bytes = 0
+        self.kept = False
+        """Whether requests wait for the leadership to be settled."""
+        self._kept_since_s = 0.0
+        """The time since which the oldest held request has waited."""
+        self._leaderless_since: float | None = None
+        self._relays_until_s = -math.inf
+        """After a transfer, followers that have not heard of it yet still forward requests here."""
+
+    def take(self, kind: Kind, command: bytes, slot: Slot) -> bool:
+        """A request of a client of this member, to be started with the others of this turn; False if it
+        was refused."""
+        return self._take(self._own, kind, command, slot)
+
+    def take_forwarded(self, kind: Kind, command: bytes, slot: Slot) -> bool:
+        """Like `take`, for a request that another member forwarded."""
+        return self._take(self._forwarded, kind, command, slot)
+
+    def start(self) -> None:
+        """Starts all that were taken, unless they are kept, or have been for too long."""
+        keep = self._keep()
+        if not self._own and not self._forwarded:
+            return
+        now_s = self._scheduler.time()
+        if keep and not self.kept:
+            self.kept, self._kept_since_s = True, now_s
+        too_long = self.kept and now_s - self._kept_since_s >= self.patience_s / 2
+        if keep and not too_long:
+            return
+        own, self._own = self._own, []
+        forwarded, self._forwarded = self._forwarded, []
+        kept, self.kept = self.kept, False
+        self._bytes = 0
+        deadline_s = (self._kept_since_s if kept else now_s) + self.patience_s
+        if too_long:
+            _refuse(own + forwarded, _KEPT_TOO_LONG)
+        elif self._core.role == "leader":
+            self._serve(own + forwarded if forwarded else own, deadline_s)
+        elif kept or (now_s < self._relays_until_s and self._core.leader is not None):
+            self._answer_elsewhere(own + forwarded, deadline_s)
+        else:
+            # Never passed on again, or two members could send it to and fro.
+            _refuse(forwarded, _NOT_LEADER)
+            self._answer_elsewhere(own, deadline_s)
+
+    def pass_time(self) -> None:
+        """Expires keys that are due; called periodically."""
+        if self._deadlines.are_due():
+            self._serve([], self._scheduler.time() + self.patience_s)
+
+    def can_go_on(self) -> bool:
+        """Whether the held requests can be released."""
+        return not self._keep()
+
+    def abandon(self) -> None:
+        """Refuses the requests not yet started, at shutdown."""
+        _refuse(self._own + self._forwarded, _NOT_LEADER)
+        self._own, self._forwarded = [], []
+
+    def _take(self, queue: list[Request], kind: Kind, command: bytes, slot: Slot) -> bool:
+        size = self._bytes + len(command)
+        if size > MAX_TURN_BYTES:
+            slot.resolve(_TURN_FULL, None, None)
+            return False
+        self._bytes = size
+        queue.append((kind, command, slot))
+        return True
+
+    def _keep(self) -> bool:
+        core = self._core
+        if core.leader is not None:
+            self._leaderless_since = None
+            if core.transferring:
+                self._relays_until_s = self._scheduler.time() + 2 * self._keep_s
+            return core.transferring
+        now_s = self._scheduler.time()
+        if self._leaderless_since is None:
+            self._leaderless_since = now_s
+        return now_s - self._leaderless_since < self._keep_s
+
+    def _serve(self, requests: list[Request], deadline_s: float) -> None:
+        """Proposes the writes and asks for the reads, as the leader that this member believes to be."""
+        writes: list[bytes] = []
+        slots: list[Slot] = []
+        reads: list[tuple[bytes, Slot]] = []
+        write, now_ms = Kind.WRITE, self._wall_ms()
+        gate = None if self._gate.is_open else self._gate
+        tick = self._deadlines.tick(now_ms)
+        if tick is not None:
+            writes.append(tick)
+            slots.append(_NOBODY)
+        timed = self._store.expiring > 0
+        for kind, command, slot in requests:
+            if kind is write:
+                if gate is not None and (problem := gate.problem(command)) is not None:
+                    slot.resolve(problem, None, None)
+                    continue
+                writes.append(stamp(command, now_ms))
+                slots.append(slot)
+            else:
+                reads.append((stamp(command, now_ms) if timed else command, slot))
+        if writes:
+            place = self._propose(writes, slots, deadline_s)
+            if tick is not None and place is not None:
+                self._deadlines.proposed(*place)
+        if reads:
+            self._read(reads, deadline_s)
+
+    def _propose(self, writes: list[bytes], slots: list[Slot], deadline_s: float) -> tuple[int, int] | None:
+        """Index of the first and term; None where they were refused."""
+        try:
+            if len(self._proposals) + len(writes) > MAX_PROPOSALS:
+                raise Busy(_TOO_MANY)
+            if (reason := self._no_room()) is not None:
+                raise Busy(reason)
+            first_index, term = self._core.propose(writes)
+        except (NotLeader, Busy) as error:
+            reply = refusal(error)
+            for slot in slots:
+                slot.resolve(reply, None, None)
+            return None
+        self._proposals.add(first_index, term, slots, deadline_s)
+        return first_index, term
+
+    def _read(self, reads: list[tuple[bytes, Slot]], deadline_s: float) -> None:
+        """Linearizable: by the leader's lease, else by asking; on a follower the core asks the leader."""
+        core, waiting = self._core, self._reads
+        if waiting.reads + len(reads) > MAX_WAITING_READS:
+            for _, slot in reads:
+                slot.resolve(_TOO_MANY_READS, None, None)
+            return
+        context = waiting.add(reads, core.term, deadline_s, self._deadlines.awaited)
+        if self._lease and core.lease_valid():
+            waiting.confirmed(context, core.commit)
+            return
+        try:
+            core.read_index(context)
+        except (NotLeader, Busy) as error:
+            waiting.lost(context, refusal(error))
+
+    def _answer_elsewhere(self, requests: list[Request], deadline_s: float) -> None:
+        """Handles requests on a member that is not the leader."""
+        leader = self._core.leader
+        if self._reads_anywhere and leader is not None:
+            # A key's remaining time to live depends on the leader's clock.
+            here = [kind is Kind.READ and not is_stamped(command) for kind, command, _ in requests]
+            reads = [request[1:] for request, is_here in zip(requests, here, strict=True) if is_here]
+            requests = [request for request, is_here in zip(requests, here, strict=True) if not is_here]
+            if reads:
+                self._read(reads, deadline_s)
+        if not requests:
+            return
+        if leader is not None and self._forwards:
+            requests = self._known_to_leader(requests)
+            if requests:
+                self._forwarder.forward(leader, requests, deadline_s)
+            return
+        _refuse(requests, _NO_LEADER if leader is None else self._moved(leader))
+
+    def _known_to_leader(self, requests: list[Request]) -> list[Request]:
+        """Refuses what an older leader would not know: it would close the connection over it."""
+        if self._core.leader_log_version >= LOG_VERSION:
+            return requests
+        known: list[Request] = []
+        for request in requests:
+            problem = self._gate.problem_at_leader(request[1])
+            if problem is None:
+                known.append(request)
+            else:
+                request[2].resolve(problem, None, None)
+        return known
+
+    def _moved(self, leader: NodeId) -> str:
+        address = self._core.configuration.addresses.get(leader)
+        if address is None:
+            return error_line(
+                f"NOTLEADER {name_of(leader)} leads, whose address is not known here yet; nothing happened"
+            )
+        # Without brackets around IPv6, as Redis has it: clients cut at the last colon and dial the rest.
+        return error_line(f"MOVED 0 {address.host}:{address.client_port}")
+
+
+def _refuse(requests: list[Request], reply: str) -> None:
+    for _, _, slot in requests:
+        slot.resolve(reply, None, None)
+
+
+def refusal(error: NotLeader | Busy) -> str:
+    """The error line for what the core refused."""
+    if isinstance(error, NotLeader):
+        return _NOT_LEADER
+    return error_line(f"BUSY {error}; nothing happened, try again later")

@@ -1,0 +1,27 @@
+"""Deterministic simulation of a Raft cluster: thousands of disasters a minute, each from one seed."""
+
+from faultlab.sim.action import Action
+from faultlab.sim.outcome import Outcome
+from faultlab.sim.simulation import Simulation
+from faultlab.sim.trace import Trace, TraceEvent
+from faultlab.systems.raft.rules import RULES
+from faultlab.systems.raft.simulation.checks.marks import MARKS
+
+from .case import RaftCase, case_of
+from .options import Options
+from .run import draw, run_seed, simulate
+
+SIMULATION = Simulation("raft", run_seed, case_of, RaftCase, MARKS, RULES)
+
+__all__ = [
+    "MARKS",
+    "SIMULATION",
+    "Action",
+    "Options",
+    "Outcome",
+    "Trace",
+    "TraceEvent",
+    "draw",
+    "run_seed",
+    "simulate",
+]

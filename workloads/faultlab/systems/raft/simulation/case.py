@@ -1,0 +1,41 @@
+"""A reproducible, serializable run of the Raft simulator."""
+
+from faultlab.sim.action import Action
+from faultlab.sim.case import Case
+from faultlab.sim.outcome import Outcome
+from faultlab.sim.trace import Trace
+from faultlab.systems.raft.rules import Rule, rule_named
+
+from .options import Options
+from .run import draw, simulate
+from .words import FORMATTER
+
+
+class RaftCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_fields=True):
+    """A reproducible run of a Raft cluster."""
+
+    formatter = FORMATTER
+
+    seed: int
+    options: Options
+    plan: tuple[Action, ...]
+    rule: Rule | None = None
+
+    def simulate(self, trace: Trace | None) -> Outcome:
+        """Runs this case and returns its outcome."""
+        return simulate(self.seed, self.options, plan=self.plan, break_rule=self.rule, trace=trace)
+
+    def facts(self) -> dict[str, str]:
+        """Returns the main options by name, for the report."""
+        options, network = self.options, self.options.network
+        return {
+            "members": f"{options.members}, election timeout {options.election_ns / 1e6:.0f} ms,"
+            f" reads {options.reads}, clients {options.clients.count}",
+            "network": network.describe(),
+        }
+
+
+def case_of(seed: int, rule: str | None = None) -> RaftCase:
+    """The whole run of a seed."""
+    options, plan = draw(seed)
+    return RaftCase(seed=seed, options=options, plan=plan, rule=rule_named(rule))

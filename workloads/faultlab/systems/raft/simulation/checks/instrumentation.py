@@ -1,0 +1,115 @@
+"""Instruments a process so that the observer sees every incoming message and every Ready.
+
+`WatchedRaft` is the real core with hooks that feed the invariants (safety.py), the coverage marks (marks.py)
+and the trace. They do not change its behaviour.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from faultlab.systems.raft.core.messages import (
+    Entry,
+    HardState,
+    InstallSnapshot,
+    Message,
+    SnapshotMeta,
+    SnapshotResponse,
+    VoteRequest,
+)
+from faultlab.systems.raft.core.raft import Raft
+from faultlab.systems.raft.core.ready import CoreEvent, Ready
+from faultlab.systems.raft.kv.store import KeyValueStore
+from faultlab.systems.raft.node.events import EventReporter
+from faultlab.systems.raft.simulation.checks.observer import Observer, ProcessView
+
+STATE_STRIDE = 16
+"""Entries between two comparisons of the members' whole states."""
+
+
+class WatchedRaft(Raft):
+    """The core, watched. Give it `observer` and `seen` before its first Ready."""
+
+    observer: Observer
+    seen: ProcessView
+
+    def step(self, message: Message) -> None:
+        kind = type(message)
+        if kind is VoteRequest or kind is InstallSnapshot or kind is SnapshotResponse:
+            self.observer.received(self.seen, self, message)
+        super().step(message)
+
+    def ready(self) -> Ready:
+        ready = super().ready()
+        self.observer.ready(self.seen, self, ready)
+        return ready
+
+
+class SimEventReporter(EventReporter):
+    """Discards the member's events, and checks its state periodically instead."""
+
+    observer: Observer
+    seen: ProcessView
+    keeps_events: bool
+
+    def core(self, event: CoreEvent) -> None:
+        """Ignores the event, which the observer has already seen in the Ready."""
+        if self.keeps_events:
+            super().core(event)
+
+    def snapshot_taken(self, meta: SnapshotMeta, detail: str) -> None:
+        """Reports a durable snapshot to the observer."""
+        self.observer.snapshot_taken(self.seen, meta.index)
+        if self.keeps_events:
+            super().snapshot_taken(meta, detail)
+
+    def checkpoint(self, store: KeyValueStore) -> None:
+        """After every STATE_STRIDE-th entry."""
+        self.observer.state(self.seen, store)
+        if self.keeps_events:
+            super().checkpoint(store)
+
+
+Synced = Callable[[list[Entry], HardState | None, SnapshotMeta | None], None]
+"""Called when these are durable: entries, a hard state, a snapshot that the log begins with."""
+
+
+class WatchedStorage:
+    """Wraps the member's storage and reports what becomes durable."""
+
+    def __init__(self, storage: Any, synced: Synced) -> None:
+        self._storage = storage
+        self._on_synced = synced
+        self._entries: list[Entry] = []
+        self._state: HardState | None = None
+        self._installed: SnapshotMeta | None = None
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._storage, name)
+
+    def add_entries(self, entries: list[Entry]) -> None:
+        """Records the entries and passes them to the storage."""
+        self._entries += entries
+        self._storage.add_entries(entries)
+
+    def add_hard_state(self, state: HardState) -> None:
+        """Records the hard state and passes it to the storage."""
+        self._state = state
+        self._storage.add_hard_state(state)
+
+    def install(self, meta: SnapshotMeta, disk: Any, done: Any) -> None:
+        """Installs a snapshot and discards the entries batched before it."""
+        self._entries = []
+        self._installed = meta
+        self._storage.install(meta, disk, done)
+
+    def start_sync(self, disk: Any, done: Any) -> None:
+        """Starts a sync. Its data counts as durable once the disk completes it."""
+        entries, self._entries = self._entries, []
+        state, self._state = self._state, None
+        installed, self._installed = self._installed, None
+
+        def synced() -> None:
+            self._on_synced(entries, state, installed)
+            done()
+
+        self._storage.start_sync(disk, synced)

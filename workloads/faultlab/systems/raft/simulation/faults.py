@@ -1,0 +1,145 @@
+"""Raft-specific faults: data loss, leadership transfers and membership changes."""
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, ClassVar
+
+from faultlab.sim.action import Action
+from faultlab.sim.faults import Faults, Undo, nothing
+from faultlab.systems.raft.core.configuration import Configuration
+from faultlab.systems.raft.errors import RaftError
+from faultlab.systems.raft.simulation.supervisor import Supervisor
+
+from .clients import ClientPool
+from .damage import damage as damage_disk
+from .process import Process
+from .world import DATA_DIR, SimWorld
+
+
+class RaftFaults(Faults):
+    """Injects a plan's faults into a Raft cluster."""
+
+    _world: SimWorld
+
+    def __init__(
+        self, world: SimWorld, supervisor: Supervisor, pool: ClientPool, plan: Iterable[Action]
+    ) -> None:
+        super().__init__(world, plan)
+        self._supervisor = supervisor
+        self._pool = pool
+
+    def pause(self, _action: Action, name: str) -> Undo | None:
+        """Pauses a process, and tracks the effect on its lease."""
+        machine = self._world.machines[name]
+        process = machine.process
+        if process is None or machine.paused:
+            return None
+        leads = process.node.core.role == "leader"
+        machine.pause()
+        self._world.recorder.note("paused", name)
+
+        def resume() -> None:
+            if process.ended:
+                return
+            self._world.recorder.note("resumed", name)
+            if leads and self._world.options.reads == "lease" and not process.node.core.lease_valid():
+                self._world.marks.reach("lease expired by a pause")
+            machine.resume()
+
+        return resume
+
+    def damage(self, action: Action, name: str) -> Undo | None:
+        """Removes or corrupts synced data. The member notices at its next start."""
+        machine = self._world.machines[name]
+        process = machine.process
+        if process is None or not self._supervisor.may_lose([name]):
+            return None
+        member_id = process.id
+        undo = self.stop(action, name, power=False)
+        if damage_disk(
+            machine.files, DATA_DIR / member_id, action.detail, action.amount, self._world.streams.disk
+        ):
+            self._supervisor.damage(member_id)
+        return undo
+
+    def wipe(self, action: Action, name: str) -> Undo | None:
+        """A machine comes back with an empty disk."""
+        machine = self._world.machines[name]
+        process = machine.process
+        if process is None or not self._supervisor.may_lose([name]):
+            return None
+        member_id = process.id
+        undo = self.stop(action, name, power=True)
+        machine.files.wipe()
+        self._supervisor.damage(member_id)
+        return undo
+
+    def transfer(self, action: Action, name: str) -> Undo | None:
+        """The leader is asked to hand over."""
+        process = self._world.machines[name].process
+        if process is None:
+            return None
+        process.enter(_hand_over, process, action.voters)
+        return nothing
+
+    def members(self, action: Action, name: str) -> Undo | None:
+        """Requests a different set of voters."""
+        if self._supervisor.damaged_in_use():
+            return None
+        if action.detail:
+            return self._order_at_once(action, name)
+        self._supervisor.want(action.voters)
+        return nothing
+
+    def _order_at_once(self, action: Action, name: str) -> Undo | None:
+        process = self._world.machines[name].process
+        if process is None or not self._supervisor.reached:
+            return None
+
+        def order(others: int) -> None:
+            if not self.over:
+                process.enter(_shrink, process, others)
+
+        loop, step_ns = self._world.loop, self._world.options.election_ns // 8
+        for place, others in enumerate((int(action.amount), int(action.amount) - 1, int(action.amount))):
+            loop.after(place * step_ns, order, others)
+        return nothing
+
+    def load(self, action: Action, _name: str) -> Undo | None:
+        """Sends a burst of client requests."""
+        self._pool.hurry(int(action.amount))
+        return nothing
+
+    kinds: ClassVar[Mapping[str, Callable[[Any, Action, str], Undo | None]]] = {
+        **Faults.kinds,
+        "pause": pause,
+        "damage": damage,
+        "wipe": wipe,
+        "transfer": transfer,
+        "members": members,
+        "load": load,
+    }
+
+
+def _hand_over(process: Process, to: tuple[str, ...]) -> None:
+    node = process.node
+    candidates = None if not to else [i for i in [node.changes.voter_named(to[0])] if i is not None]
+    if candidates or candidates is None:
+        try:
+            node.changes.hand_over(candidates)
+        except RaftError:
+            return
+
+
+def _shrink(process: Process, others: int) -> None:
+    """Proposes the leader and so many other voters, whatever is under way."""
+    core = process.node.core
+    now = core.configuration
+    if process.id not in now.voters:
+        return  # it is on its way out itself
+    voters = (process.id, *[voter for voter in now.voters if voter != process.id][:others])
+    addresses = {voter: now.addresses[voter] for voter in voters}
+    try:
+        core.propose_configuration(Configuration(voters, (), (), addresses))
+    except RaftError:
+        return
+    process.node.wake()

@@ -1,0 +1,209 @@
+"""Every rule that carries safety, and a seed that shows what happens without it.
+
+The seeds are in rule_seeds.json, one per rule: with the rule on the run is fine, with it off the invariant
+that the table names is broken. Any change in behaviour invalidates the seeds: `python -m
+faultlab.systems.raft.simulation.rule_table` finds new ones, and reports which rules it has not found.
+"""
+
+import sys
+from collections.abc import Mapping
+from importlib.resources import files
+from pathlib import Path
+from types import MappingProxyType
+
+import msgspec
+
+from faultlab.systems.raft.rules import RULES, Rule
+
+from .run import simulate
+
+MAX_SEEDS = 2000
+_DATA = "rule_seeds.json"
+
+
+class Found(msgspec.Struct, frozen=True):
+    """A seed and the violation that it produced."""
+
+    seed: int
+    breaks: str
+    """The invariant: the text before the colon of the violation."""
+    violation: str
+    """The full violation message."""
+
+
+class Guard(msgspec.Struct, frozen=True):
+    """What a value of `--break-rule` means, in the words of the reference."""
+
+    does: str
+    """What the guard ensures, and where the paper or the thesis says so."""
+    without: str
+    """What breaks without it."""
+
+
+GUARDS: Mapping[Rule, Guard] = MappingProxyType(
+    {
+        "staleReads": Guard(
+            "a leader asks a majority before it answers a read (thesis 6.4)",
+            "a cut-off leader serves stale data",
+        ),
+        "commitWithoutMajority": Guard(
+            "an entry counts as committed only once a majority has it on disk (paper 5.3)",
+            "acknowledged writes vanish with their leader",
+        ),
+        "forgetVote": Guard(
+            "a member votes once per term, for an up-to-date log (paper, figure 2)",
+            "two leaders in one term",
+        ),
+        "commitOldTerms": Guard(
+            "entries of earlier terms are committed only with one of the leader's own (paper 5.4.2)",
+            "what was committed by counting is replaced (figure 8)",
+        ),
+        "electStale": Guard(
+            "votes are for logs that are up to date (paper 5.4.1)",
+            "a leader that lacks committed entries",
+        ),
+        "appendAnywhere": Guard(
+            "an append is taken only where the entry before it matches (paper 5.3)",
+            "logs with gaps and conflicting entries",
+        ),
+        "oneMajority": Guard(
+            "in joint consensus both majorities decide (thesis 4.3)",
+            "old and new voters decide differently",
+        ),
+        "changeWhilePending": Guard(
+            "a change of voters waits for the one before it (thesis 4.1)",
+            "two majorities that do not share a member",
+        ),
+        "countLearners": Guard(
+            "learners do not count (thesis 4.2.1)",
+            "an entry committed by non-voters",
+        ),
+        "leaseForever": Guard(
+            "a lease expires (thesis 6.4.1)",
+            "a paused leader serves stale data",
+        ),
+        "readBeforeOwnTerm": Guard(
+            "a new leader first commits an entry of its term (thesis 6.4)",
+            "reads that miss what its predecessor committed",
+        ),
+        "readAtOwnCommit": Guard(
+            "a follower asks the leader for the index of a read (thesis 6.4)",
+            "reads that miss what others committed",
+        ),
+        "snapshotWithoutConfiguration": Guard(
+            "a snapshot holds the configuration (thesis 5.1)",
+            "a member that does not know who votes: no progress, or a wrong majority",
+        ),
+        "installKeepsLog": Guard(
+            "a log that contradicts a snapshot is discarded on installation (thesis 5.3)",
+            "old entries live on behind the snapshot",
+        ),
+        "ackBeforeSync": Guard(
+            "nothing is acknowledged before it is on disk (paper, figure 2)",
+            "a power cut takes back votes and entries that others count on",
+        ),
+        "reviveEmpty": Guard(
+            "a member without its data does not come back under its id (thesis 11)",
+            "it forgets acknowledged entries and votes twice",
+        ),
+        "forgetSession": Guard(
+            "a request of a session is applied once (thesis 6.3)",
+            "a retried INCR or append counts twice",
+        ),
+        "snapshotWithoutSessions": Guard(
+            "sessions are part of a snapshot (thesis 6.3)",
+            "members that started from it apply retries again",
+        ),
+        "expireByOwnClock": Guard(
+            "sessions expire by the log's time (thesis 6.3)",
+            "members disagree on which sessions exist",
+        ),
+        "retryFailedSync": Guard(
+            "a sync that failed is never tried again (storage)",
+            "what the kernel dropped counts as written",
+        ),
+        "ignoreDamage": Guard(
+            "damage before the last synced record is refused (storage)",
+            "synced votes and entries are truncated",
+        ),
+    }
+)
+
+EXPECTED: Mapping[Rule, tuple[str, ...]] = MappingProxyType(
+    {
+        "staleReads": ("linearizability",),
+        "commitWithoutMajority": ("commitment",),
+        "forgetVote": ("election safety", "leader completeness"),
+        "commitOldTerms": ("commitment", "leader completeness"),
+        "electStale": ("leader completeness",),
+        "appendAnywhere": ("log matching",),
+        "oneMajority": ("commitment", "election safety", "leader completeness"),
+        "changeWhilePending": (
+            "election safety",
+            "leader completeness",
+            "state machine safety",
+            "commitment",
+        ),
+        "countLearners": ("commitment",),
+        "leaseForever": ("linearizability",),
+        "readBeforeOwnTerm": ("linearizability",),
+        "readAtOwnCommit": ("linearizability",),
+        "snapshotWithoutConfiguration": ("liveness", "commitment", "election safety", "member broken"),
+        "installKeepsLog": ("log matching",),
+        "ackBeforeSync": ("commitment", "durability"),
+        "reviveEmpty": ("durability",),
+        "forgetSession": ("linearizability", "session exactly-once"),
+        "snapshotWithoutSessions": ("state machine safety",),
+        "expireByOwnClock": ("state machine safety",),
+        "retryFailedSync": ("durability",),
+        "ignoreDamage": ("durability",),
+    }
+)
+"""Which invariants a rule guards. A run that breaks another one without the rule does not count."""
+
+
+def recorded() -> dict[Rule, Found]:
+    """The table as it is kept."""
+    return msgspec.json.decode(files(__package__).joinpath(_DATA).read_bytes(), type=dict[Rule, Found])
+
+
+def shows(rule: Rule, seed: int) -> Found | None:
+    """Returns a finding if the seed violates the rule's invariant only with the rule off; otherwise None."""
+    without = simulate(seed, break_rule=rule)
+    if without.violation is None:
+        return None
+    invariant = without.violation.partition(":")[0]
+    if invariant not in EXPECTED[rule] or not simulate(seed).ok:
+        return None
+    return Found(seed, invariant, without.violation)
+
+
+def find(rule: Rule, first: int = 1, seeds: int = MAX_SEEDS) -> Found | None:
+    """The first seed that shows a rule, among so many."""
+    for seed in range(first, first + seeds):
+        found = shows(rule, seed)
+        if found is not None:
+            return found
+    return None
+
+
+def main() -> int:
+    """Regenerates the table; returns 1 if a rule was not found."""
+    table: dict[str, Found] = {}
+    known = recorded()
+    for rule in RULES:
+        before = known.get(rule)
+        found = shows(rule, before.seed) if before is not None else None
+        found = found or find(rule)
+        if found is None:
+            sys.stderr.write(f"{rule} was not found within {MAX_SEEDS} seeds\n")
+        else:
+            table[rule] = found
+            sys.stderr.write(f"{rule}: seed {found.seed}, {found.breaks}\n")
+    written = msgspec.json.format(msgspec.json.encode(table), indent=2) + b"\n"
+    Path(__file__).with_name(_DATA).write_bytes(written)
+    return int(len(table) < len(RULES))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

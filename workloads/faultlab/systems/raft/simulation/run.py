@@ -1,0 +1,126 @@
+"""One seed, one run: chaos first, then recovery, then judgement of what the clients saw.
+
+    outcome = simulate(seed)                    # everything drawn from the seed
+    outcome = simulate(seed, plan=some_actions) # the same run with fewer faults
+
+In the chaos phase the plan's faults come and go while clients ask. Then a core majority is well again, and
+the cluster must make progress within a bound of virtual time, whatever goes on outside the core
+(recovery.py). Everything a run does follows from its seed, options and plan.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+
+from faultlab.checker import check
+from faultlab.sim.action import Action
+from faultlab.sim.outcome import Outcome
+from faultlab.sim.runner import collect_garbage_afterwards, run_phases
+from faultlab.sim.streams import Streams
+from faultlab.sim.trace import Trace
+from faultlab.sim.world import World
+from faultlab.systems.raft.rules import Rule, rule_named
+from faultlab.systems.raft.simulation.supervisor import Supervisor
+
+from .clients import ClientPool
+from .faults import RaftFaults
+from .options import Options, draw_options
+from .plan import draw_plan
+from .recovery import Recovery
+from .world import SimWorld
+
+
+def simulate(
+    seed: int,
+    options: Options | None = None,
+    *,
+    plan: Sequence[Action] | None = None,
+    break_rule: Rule | None = None,
+    trace: Trace | None = None,
+) -> Outcome:
+    """Runs one seed. Options and plan are drawn from it where they are not given; `break_rule` switches one
+    guard off in all members; `trace` is called with every event."""
+    with collect_garbage_afterwards():
+        return RaftRun(seed, options, plan, break_rule, trace).outcome()
+
+
+def run_seed(seed: int, break_rule: str | None = None) -> Outcome:
+    """Simulates a seed and drops the history, so that the outcome is cheap to send between processes."""
+    return msgspec.structs.replace(simulate(seed, break_rule=rule_named(break_rule)), history=())
+
+
+def draw(seed: int) -> tuple[Options, tuple[Action, ...]]:
+    """The options and the plan of a seed."""
+    streams = Streams(seed)
+    options = draw_options(streams.options, streams.transactions)
+    return options, draw_plan(streams.stream("plan"), options)
+
+
+def check_linearizability(world: World[Any], pool: ClientPool) -> None:
+    """Reports a violation unless the clients' history is shown to be linearizable."""
+    result = check(pool.history, "kv", time_limit_s=60)
+    if result.result != "valid":
+        undecided = " undecided" if result.result == "unknown" else ""
+        world.violated("", f"linearizability{undecided}: {result.message}")
+
+
+class RaftRun:
+    """One run, from its beginning to its end."""
+
+    def __init__(
+        self,
+        seed: int,
+        options: Options | None,
+        plan: Sequence[Action] | None,
+        break_rule: Rule | None,
+        trace: Trace | None,
+    ) -> None:
+        streams = Streams(seed)
+        drawn = draw_options(streams.options, streams.transactions)
+        self._options = options = drawn if options is None else options
+        if plan is None:
+            plan = draw_plan(streams.stream("plan"), options)
+        self.world = SimWorld(streams, options, break_rule, trace)
+        self._supervisor = Supervisor(self.world)
+        self._pool = ClientPool(
+            self.world.loop,
+            streams.clients,
+            options.clients,
+            options.network.delay_ns,
+            options.chaos_ns - options.election_ns,
+            self._asked,
+            self.world.submit,
+            self.world.recorder,
+            self.world,
+        )
+        self._faults = RaftFaults(self.world, self._supervisor, self._pool, plan)
+        self.recovery = Recovery(self.world, self._supervisor, self._pool)
+
+    def outcome(self) -> Outcome:
+        """Runs it."""
+        return run_phases(
+            self.world,
+            start=self._start,
+            chaos_ns=self._options.chaos_ns,
+            after_chaos=(self._recover, lambda: check_linearizability(self.world, self._pool)),
+            violation=lambda: self.world.observer.violation,
+            operations=lambda: self._pool.operations,
+            history=self._pool.history,
+        )
+
+    def _start(self) -> None:
+        self._supervisor.start()
+        self.world.loop.after(self._options.election_ns, self._pool.start)
+
+    def _recover(self) -> None:
+        self._faults.end_all()
+        if self._options.rollout:
+            # A member that was never restarted still runs the older version, and keeps the version gate
+            # closed.
+            self._pool.transactions = 0.0
+        self.recovery.run()
+
+    def _asked(self) -> Sequence[str]:
+        """The machines that clients try: those that have ever had a member."""
+        return [name for name, machine in self.world.machines.items() if machine.lives]

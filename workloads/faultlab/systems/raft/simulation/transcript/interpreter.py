@@ -1,0 +1,193 @@
+"""Runs the `transcript` blocks of a Markdown page. Time and messages move only on command."""
+
+import inspect
+import itertools
+import re
+from collections.abc import Callable
+
+from faultlab.systems.raft.core.config import CoreConfig
+from faultlab.systems.raft.core.configuration import Configuration
+from faultlab.systems.raft.core.messages import Message
+from faultlab.systems.raft.errors import RaftError
+
+from .formatting import format_message
+from .member import Member
+
+_ELECTION_TICKS = 10
+_MAX_ROUNDS = 100
+_FEATURES = ("pre-vote", "check-quorum", "lease", "small-appends")
+
+
+class TranscriptError(ValueError):
+    """A command cannot be run as written."""
+
+
+def run_page(page: str) -> str:
+    """Returns the page with the actual output below each command. All its blocks share one cluster."""
+    interpreter = Interpreter()
+    lines: list[str] = []
+    in_block = False
+    for number, line in enumerate(page.splitlines(), 1):
+        if line.startswith("```"):
+            in_block = line.rstrip() == "```transcript"
+        elif in_block and line.startswith("  "):
+            continue
+        elif in_block and line.strip():
+            try:
+                lines += [line, *(f"  {output}" for output in interpreter.run(line))]
+            except ValueError as error:
+                raise TranscriptError(f"line {number}: {line}: {error}") from error
+            continue
+        lines.append(line)
+    return "\n".join(lines) + "\n"
+
+
+class Interpreter:
+    """A cluster of cores, the messages in flight between them, and the commands that drive both."""
+
+    def __init__(self) -> None:
+        self._members: dict[str, Member] = {}
+        self._features: set[str] = set()
+        self._in_flight: list[Message] = []
+        self._cuts: set[tuple[str, str]] = set()
+        self._now_ns = 0
+        self._read_ids = itertools.count(1)
+        self._output: list[str] = []
+        self.commands: dict[str, Callable[..., object]] = {
+            "enable": self._enable,
+            "cluster": lambda *names: self._start(names, Configuration(names)),
+            "start": lambda *names: self._start(names, Configuration()),
+            "restart": lambda name: self._member(name).restart(),
+            "timeout": self._timeout,
+            "tick": self._tick,
+            "wait": self._wait,
+            "deliver": self._deliver,
+            "settle": self._settle,
+            "partition": self._partition,
+            "heal": lambda: self._partition(*self._members),
+            "propose": lambda name, *values: self._member(name).core.propose([v.encode() for v in values]),
+            "read": lambda name: self._member(name).core.read_index(next(self._read_ids)),
+            "configure": self._configure,
+            "transfer": lambda name, to: self._member(name).core.transfer(to),
+            "snapshot": lambda name: self._member(name).take_snapshot(),
+            "status": lambda: self._output.extend(member.status() for member in self._members.values()),
+        }
+
+    def run(self, line: str) -> list[str]:
+        """Runs commands separated by `;` and returns their output. Raises ValueError for an invalid one."""
+        quiet = line.startswith("quietly ")
+        self._output = []
+        for command in filter(str.strip, line.removeprefix("quietly ").split(";")):
+            try:
+                self._execute(*command.split())
+            except RaftError as error:
+                if quiet:  # A hidden refusal would make the rest of the page misleading.
+                    raise TranscriptError(f"refused: {error}") from error
+                self._output.append(f"refused: {type(error).__name__}")
+            self._drain()
+        return [] if quiet else self._output
+
+    def _execute(self, verb: str, *args: str) -> None:
+        if verb not in self.commands:
+            raise TranscriptError(f"unknown command {verb!r}; use one of {', '.join(self.commands)}")
+        try:
+            inspect.signature(self.commands[verb]).bind(*args)
+        except TypeError as error:
+            raise TranscriptError(str(error)) from error
+        self.commands[verb](*args)
+
+    def _member(self, name: str) -> Member:
+        if name not in self._members:
+            raise TranscriptError(f"unknown member {name!r}; create it with `cluster` or `start`")
+        return self._members[name]
+
+    def _drain(self) -> None:
+        for member in self._members.values():
+            for item in member.drain():
+                if isinstance(item, str):
+                    self._output.append(item)
+                elif self._passes(item):
+                    self._output.append(format_message(item))
+                    self._in_flight.append(item)
+
+    def _passes(self, message: Message) -> bool:
+        """Returns whether the network carries the message, and prints it as lost otherwise."""
+        lost = (message.sender, message.to) in self._cuts
+        if lost:
+            self._output.append(f"{format_message(message)} (lost)")
+        return not lost
+
+    def _enable(self, *features: str) -> None:
+        if self._members or not set(features) <= set(_FEATURES):
+            raise TranscriptError(f"`enable` goes before `cluster` and takes {', '.join(_FEATURES)}")
+        self._features.update(features)
+
+    def _start(self, names: tuple[str, ...], first: Configuration) -> None:
+        for name in names:
+            if name in self._members:
+                raise TranscriptError(f"member {name!r} already exists")
+            config = CoreConfig(
+                id=name,
+                election_ticks=_ELECTION_TICKS,
+                heartbeat_ticks=1,
+                pre_vote="pre-vote" in self._features,
+                check_quorum="check-quorum" in self._features,
+                lease="lease" in self._features,
+                max_entries_bytes_per_message=1 if "small-appends" in self._features else 1024,
+            )
+            self._members[name] = Member(config, first, lambda: self._now_ns)
+
+    def _timeout(self, name: str) -> None:
+        core = self._member(name).core
+        if core.role == "leader":
+            raise TranscriptError(f"{name} leads and has no election timer; use `tick`")
+        for _ in range(2 * _ELECTION_TICKS):
+            core.tick()
+            if core.has_ready():
+                return
+        self._output.append(f"{name} does not campaign")
+
+    def _tick(self, name: str, count: str = "1") -> None:
+        for _ in range(_number(count)):
+            self._member(name).core.tick()
+            self._drain()
+
+    def _wait(self, duration: str) -> None:
+        self._now_ns += _number(duration.removesuffix("ms")) * 1_000_000
+
+    def _deliver(self, *names: str) -> None:
+        chosen = {self._member(name).name for name in names or self._members}
+        due = [message for message in self._in_flight if {message.sender, message.to} <= chosen]
+        self._in_flight = [message for message in self._in_flight if message not in due]
+        for message in due:
+            self._members[message.to].core.step(message)
+            self._drain()
+
+    def _settle(self) -> None:
+        for _ in range(_MAX_ROUNDS):
+            if not self._in_flight:
+                return
+            self._deliver()
+        raise TranscriptError(f"messages are still in flight after {_MAX_ROUNDS} rounds")
+
+    def _partition(self, *words: str) -> None:
+        self._cuts = set(itertools.permutations(self._members, 2))
+        for group in map(self._names, " ".join(words).split("|")):
+            self._cuts -= set(itertools.permutations(group, 2))
+        self._in_flight = list(filter(self._passes, self._in_flight))
+
+    def _configure(self, name: str, *words: str) -> None:
+        match = re.fullmatch(r"voters (.+?)(?: learners (.+))?", " ".join(words))
+        if match is None:
+            raise TranscriptError("expected `configure LEADER voters NAME... [learners NAME...]`")
+        voters, learners = map(self._names, match.groups(""))
+        self._member(name).core.propose_configuration(Configuration(voters, (), learners))
+
+    def _names(self, text: str) -> tuple[str, ...]:
+        return tuple(self._member(name).name for name in text.split())
+
+
+def _number(text: str) -> int:
+    if not re.fullmatch(r"\d{1,4}", text):
+        raise TranscriptError(f"expected a number from 0 to 9999, got {text!r}")
+    return int(text)

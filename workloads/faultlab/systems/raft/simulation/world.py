@@ -1,0 +1,294 @@
+"""A Raft cluster in virtual time, before anything goes wrong.
+
+The members are the real thing: `RaftNode` on the real core, state machine and storage. What is simulated is
+what lies under them: time, the network, the disk. Faults come from faults.py, and care for members that ended
+from supervisor.py.
+"""
+
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import cast
+
+import msgspec
+
+from faultlab.contract.member import PeerAddress, RaftConfig
+from faultlab.runtime.resp.handler import Kind, Slot
+from faultlab.sim.hardware.machine import Machine
+from faultlab.sim.loop import MS
+from faultlab.sim.streams import Streams
+from faultlab.sim.trace import Trace
+from faultlab.sim.world import World
+from faultlab.systems.raft.assembly import assemble
+from faultlab.systems.raft.core.config import CoreConfig
+from faultlab.systems.raft.core.configuration import name_of
+from faultlab.systems.raft.errors import RaftError
+from faultlab.systems.raft.identity import Identity, IdentityRefused, choose_identity
+from faultlab.systems.raft.kv.command_validation import required_log_version
+from faultlab.systems.raft.kv.data.table import LOG_VERSION
+from faultlab.systems.raft.node.forwarding import REQUEST_CHANNEL
+from faultlab.systems.raft.node.host import Host
+from faultlab.systems.raft.node.raft_node import RaftNode
+from faultlab.systems.raft.rules import Rule
+from faultlab.systems.raft.settings import core_config
+from faultlab.systems.raft.simulation.checks.instrumentation import (
+    STATE_STRIDE,
+    SimEventReporter,
+    WatchedRaft,
+    WatchedStorage,
+)
+from faultlab.systems.raft.simulation.checks.marks import MARKS
+from faultlab.systems.raft.simulation.checks.observer import Observer, ProcessView
+from faultlab.systems.raft.simulation.checks.safety import Safety
+from faultlab.systems.raft.storage.errors import StorageError
+from faultlab.systems.raft.storage.log_writer import StorageSettings
+from faultlab.systems.raft.storage.store import Storage
+
+from .options import Options
+from .process import Process
+
+CLUSTER = "simulated"
+DATA_DIR = Path("/data")
+
+
+class SimWorld(World[RaftNode]):
+    """One cluster and everything around it."""
+
+    def __init__(
+        self,
+        streams: Streams,
+        options: Options,
+        break_rule: Rule | None = None,
+        trace: Trace | None = None,
+        *,
+        keep_events: bool = False,
+    ) -> None:
+        """`keep_events`: members keep the events that `/events` would show, which costs time."""
+        super().__init__(
+            streams,
+            options.machines,
+            options.network,
+            MARKS,
+            trace,
+            tick_ns=options.tick_ns,
+            most_ticks=options.heartbeat_ticks,
+            drift=options.drift,
+            disk_ns=options.disk.latency_ns,
+        )
+        self.options = options
+        self.break_rule = break_rule
+        self.keep_events = keep_events
+        self.safety = Safety(self.violated)
+        self.observer = Observer(self.safety, self.marks, self.recorder)
+        self.new_cluster = True
+        """Whether an empty disk is that of a cluster's first start."""
+        self.ids: dict[str, str] = {}
+        """The id that a member's settings name, of those that joined later."""
+        self.on_lost_data: Callable[[str, str], object] = _ignore
+        """Called with machine and id when a member must not come back under its id."""
+
+    # Members.
+
+    def start(self, name: str) -> bool:
+        """A process on that machine, unless there is one; whether one runs then."""
+        machine = self.machines[name]
+        if machine.process is not None:
+            return True
+        config = self.config_of(name)
+        try:
+            identity = choose_identity(machine.files, config, name)
+        except IdentityRefused:
+            self.marks.reach("wiped member refused")
+            self._lost(name, self.ids.get(name, name))
+            return False
+        process = Process(machine, identity.id, self.options.turn_ns)
+        try:
+            seen = self._assemble(process, config, identity)
+        except StorageError as error:
+            machine.files.release_locks()
+            if not isinstance(error.__cause__, OSError):
+                self.marks.reach("damaged log refused")
+                self._lost(name, identity.id)
+            return False
+        except OSError as error:
+            machine.files.release_locks()
+            self.recorder.note("disk", name, text=str(error))
+            return False
+        self.begin(process)
+        self.recorder.note(
+            "started", name, process.id, number=process.life, term=process.node.core.term, index=seen.log.last
+        )
+        self.observer.started(seen)
+        self.begin_ticks(process)
+        return True
+
+    def _assemble(self, process: Process, config: RaftConfig, identity: Identity) -> ProcessView:
+        """Builds the member as a real process does, on the machine's disk and clocks, with instrumentation.
+
+        Raises StorageError or OSError if the disk is unusable.
+        """
+        machine, options = process.machine, self.options
+        is_older = options.rollout and process.life == 1 and machine.name in options.names[::2]
+        process.log_version = 1 if is_older else LOG_VERSION
+        rng = self.streams.stream(f"member/{machine.name}/{process.life}")
+        core, store, storage, recovered = assemble(
+            config,
+            identity,
+            machine.files,
+            rng,
+            machine.clock,
+            core_settings=core_settings(config, options, process.id, process.log_version),
+            log_settings=StorageSettings(options.disk.segment_bytes, 0),
+            make_core=WatchedRaft,
+            make_uuid=lambda: f"{rng.getrandbits(128):032x}",
+        )
+        assert isinstance(core, WatchedRaft)
+        if recovered.snapshot.index:
+            self.marks.reach("restarted from a snapshot")
+        if recovered.truncated_bytes:
+            self.marks.reach("restarted with a torn tail")
+        log = self.safety.started(process.id, recovered)
+        seen = ProcessView(process, log, core.configuration)
+        core.observer, core.seen = self.observer, seen
+        watch = SimEventReporter(
+            machine.name, machine.clock, options.tick_ns / 1e9, f"{machine.name}/{process.life}"
+        )
+        watch.observer, watch.seen, watch.keeps_events = self.observer, seen, self.keep_events
+        watch.stride = STATE_STRIDE
+        process.watch = watch
+        process.uuid = recovered.uuid
+        process.known = dict(recovered.known_peers)
+        watched = cast("Storage", WatchedStorage(storage, partial(self.observer.synced, seen)))
+        process.node = RaftNode(
+            config,
+            process.id,
+            core,
+            store,
+            Host(process, machine.clock, watched, process.disk, process.peers),
+            watch,
+            lambda error: self.broke(process, error),
+        )
+        return seen
+
+    def ended(self, name: str) -> None:
+        """Notifies the observer that a process has ended."""
+        self.observer.ended(name)
+
+    def config_of(self, name: str) -> RaftConfig:
+        """The settings that a process on that machine is started with."""
+        del name
+        options = self.options
+        members = options.machines if not self.new_cluster else options.names
+        return RaftConfig(
+            cluster=CLUSTER,
+            members=tuple(PeerAddress(other, other, id=self.ids.get(other)) for other in members),
+            data_dir=str(DATA_DIR),
+            initial_state="new" if self.new_cluster else "existing",
+            election_timeout_ms=max(1, options.election_ns // MS),
+            heartbeat_interval_ms=max(1, options.tick_ns * options.heartbeat_ticks // MS),
+            reads=options.reads,
+            on_follower="forward" if options.forward else "redirect",
+            pre_vote=options.pre_vote,
+            check_quorum=options.check_quorum,
+            max_clock_drift_percent=options.max_clock_drift_percent,
+            priorities=options.priorities,
+            snapshot_log_bytes=options.snapshot_log_bytes,
+            max_uncommitted_bytes=options.max_uncommitted_bytes,
+            break_rule=self.break_rule,
+        )
+
+    def leader(self) -> Process | None:
+        """The process that leads the latest term, of those that think that they lead."""
+        leaders = [process for process in self.processes() if process.node.core.role == "leader"]
+        return max(leaders, key=lambda process: process.node.core.term, default=None)
+
+    def submit(self, name: str, kind: Kind, command: bytes, slot: Slot) -> bool:
+        """A client's prepared command reaches a machine; False if nobody listens there."""
+        process = self.machines[name].process
+        if process is None:
+            return False
+        if process.log_version < LOG_VERSION and required_log_version(command) > process.log_version:
+            slot.resolve("-BUSY this command is unknown to an older version; nothing happened", None, None)
+            return True
+        process.enter(process.node.submit, kind, command, slot)
+        return True
+
+    def client_saw(self, what: str) -> None:
+        """Records a coverage mark that a client reached."""
+        self.marks.reach(what)
+
+    def violated(self, member: str, what: str) -> None:
+        """Records an invariant violation and stops the run."""
+        self.observer.violated(member, what)
+        self.loop.stopped = True
+
+    # Callbacks for machines and their connections.
+
+    def machine_of(self, member_id: str) -> Machine[RaftNode]:
+        """Returns the machine that a member runs on."""
+        return self.machines[name_of(member_id)]
+
+    def request_sent(self, channel: int) -> None:
+        """Records the coverage mark for forwarded requests."""
+        if channel == REQUEST_CHANNEL:
+            self.marks.reach("request forwarded")
+
+    def admits(self, changed: Process) -> bool:
+        """Refuses a process whose id was known with other data, unless that guard is off."""
+        # As raft/member.py: reviveEmpty switches the whole guard off.
+        if self.break_rule != "reviveEmpty":
+            self.loop.after(1, self.refused_by_peer, changed)
+            return False
+        self.safety.revived(changed.id)
+        return True
+
+    def refused_by_peer(self, process: Process) -> None:
+        """Another member knows this one's id under other data."""
+        if not process.ended:
+            self.marks.reach("wiped member refused")
+            self.end(process.machine.name, power=False, why="refused by a peer: its data was lost")
+            self._lost(process.machine.name, process.id)
+
+    def broke(self, process: Process, error: BaseException) -> None:
+        """Ends a process that raised. Anything but a disk or storage error is a violation."""
+        if process.ended:
+            return
+        name = process.machine.name
+        if isinstance(error, OSError):
+            self.disk_failed(process, error)
+            return
+        if isinstance(error, StorageError):
+            self.end(name, power=False, why=str(error))
+            self._lost(name, process.id)
+            return
+        what = f"{type(error).__name__}: {error}" if isinstance(error, RaftError) else repr(error)
+        self.end(name, power=False, why=what)
+        self.violated(process.id, f"member broken: {what}")
+        self.observer.error = self.observer.error or error
+
+    def _lost(self, name: str, member_id: str) -> None:
+        self.observer.lost[name] = None
+        self.recorder.note("stopped", name, member_id, text="its acknowledged state is lost")
+        self.on_lost_data(name, member_id)
+
+
+def core_settings(
+    config: RaftConfig, options: Options, member_id: str, log_version: int = LOG_VERSION
+) -> CoreConfig:
+    """Returns a real member's core settings, with the run's tick length and limits that it can reach."""
+    return msgspec.structs.replace(
+        core_config(config, member_id),
+        election_ticks=options.election_ticks,
+        heartbeat_ticks=options.heartbeat_ticks,
+        tick_ns=options.tick_ns,
+        max_inflight_messages=options.max_inflight_messages,
+        max_inflight_bytes=options.max_inflight_messages * options.max_entries_bytes_per_message,
+        snapshot_chunk_bytes=options.snapshot_chunk_bytes,
+        max_entries_bytes_per_message=options.max_entries_bytes_per_message,
+        max_committed_per_ready=options.max_committed_per_ready,
+        log_version=log_version,
+    )
+
+
+def _ignore(*_: str) -> None:
+    """The default until a supervisor is attached."""

@@ -1,0 +1,28 @@
+"""`python -m faultlab.systems.raft.storage DATA_DIR` is `faultlab wal verify` without `faultlab`.
+
+The members' image has none. Exits with 0 whenever there is a log, so that an inspection pod counts as
+successful.
+"""
+
+import sys
+from pathlib import Path
+
+from faultlab.runtime.files import RealFiles
+
+from .inspection import NothingHere, inspect_directory, member_directories
+
+
+def main(arguments: list[str]) -> None:
+    """Prints a line for each id's directory."""
+    if len(arguments) != 1 or arguments[0].startswith("-"):
+        sys.exit("usage: python -m faultlab.systems.raft.storage DATA_DIR")
+    files = RealFiles()
+    try:
+        for directory in member_directories(files, Path(arguments[0])):
+            print(f"{directory}: {''.join(inspect_directory(files, directory).verdict())}")
+    except (NothingHere, OSError) as error:
+        sys.exit(str(error))
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

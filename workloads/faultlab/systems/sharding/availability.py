@@ -1,0 +1,37 @@
+"""Why a shard cannot be served, for error replies and for a node's status."""
+
+from faultlab.runtime.resp.encoder import error_line
+from faultlab.systems.raft.core.quorum import majority
+
+from .directory.maps import Maps
+from .placement.shard_map import DIRECTORY, GroupId
+
+
+def why_unavailable(maps: Maps, group: GroupId | None) -> str:
+    """Why this node finds no leader of `group`; with None, why it has no map."""
+    if group is None:
+        return f"this node has no shard map yet: {_quorum_problem(maps, DIRECTORY) or 'it is starting'}"
+    return _quorum_problem(maps, group) or f"{_label(maps, group)} has no leader at the moment"
+
+
+def unavailable_error(maps: Maps, group: GroupId | None) -> str:
+    """`why_unavailable` as an error reply."""
+    return error_line(f"NOTLEADER {why_unavailable(maps, group)}; nothing happened, try again")
+
+
+def _quorum_problem(maps: Maps, group: GroupId) -> str | None:
+    members, unreachable = maps.members_of(group), maps.unreachable(group)
+    needed = majority(len(members))
+    if not unreachable or len(members) - len(unreachable) >= needed:
+        return None
+    return (
+        f"{_label(maps, group)} needs {needed} of its nodes ({', '.join(members)}),"
+        f" but {', '.join(unreachable)} cannot be reached"
+    )
+
+
+def _label(maps: Maps, group: GroupId) -> str:
+    if group == DIRECTORY:
+        return "the directory"
+    shard = maps.shard_of_group(group)
+    return f"shard {shard}" if shard else f"group {group}"

@@ -1,0 +1,182 @@
+"""The commands of a ShardedStore: the key commands of a RaftCluster, and some of its own.
+
+Without transactions and sessions, which would rest on the log of one shard, while keys pass from one to
+another. What concerns one key is prepared as in a RaftCluster; what may concern several shards is
+`CrossShardCommand`, and goes to router/scatter_gather.py.
+"""
+
+from collections.abc import Callable, Mapping
+from types import MappingProxyType
+
+import msgspec
+
+from faultlab.runtime.resp.encoder import error_line
+from faultlab.runtime.resp.handler import CommandSpec, Kind
+from faultlab.systems.raft.kv import commands as raft
+from faultlab.systems.raft.kv.data import table
+from faultlab.systems.raft.kv.data.instruction import (
+    KEY_TOO_LONG,
+    MAX_KEY_BYTES,
+    NOT_AN_INTEGER,
+    READ_FLAGS,
+    SYNTAX_ERROR,
+    Prepared,
+    encode,
+    parse_integer,
+)
+from faultlab.systems.sharding.router.cross_shard import CrossShardCommand
+from faultlab.systems.sharding.router.scans.ranges import END, start_of
+from faultlab.systems.sharding.router.scatter_gather import CONNECTION_MODES, COUNT_IN_SLOT
+
+from .placement.space import SLOTS
+from .router.cluster import SUBCOMMANDS
+from .store.shard_store import MAX_RANGE_KEYS
+
+DEFAULT_LIMIT = 1000
+"""The default LIMIT of RANGE."""
+
+_Prepare = Callable[[list[bytes]], Prepared]
+
+
+def prepare(spec: CommandSpec, args: list[bytes], _user: str = "") -> Prepared:
+    """Checks a request whose arity is right, and encodes it; an error line for one that is no good."""
+    return _PREPARE[spec.name](args)
+
+
+def confine(command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
+    """Restricts a command that lists keys to the given prefixes."""
+    return CrossShardCommand(raft.confine(command, prefixes))
+
+
+def _cross_shard(prepare_it: _Prepare, alone: int = 0) -> _Prepare:
+    """Marks a command as cross-shard unless it has `alone` words, and so a single key."""
+
+    def run(args: list[bytes]) -> Prepared:
+        count = len(args)
+        command = prepare_it(args)
+        return command if count == alone or isinstance(command, str) else CrossShardCommand(command)
+
+    return run
+
+
+def _prepare_range(args: list[bytes]) -> Prepared:
+    _, start, end, *options = args
+    limit, values, stats = DEFAULT_LIMIT, False, False
+    options.reverse()
+    while options:
+        match options.pop().upper():
+            case b"VALUES":
+                values = True
+            case b"STATS":
+                stats = True
+            case b"LIMIT" if options:
+                number = parse_integer(options.pop())
+                if number is None or number < 1:
+                    return NOT_AN_INTEGER
+                limit = min(number, MAX_RANGE_KEYS)
+            case b"CURSOR" if options:
+                begin = start_of(options.pop())
+                if begin is None:
+                    return error_line(f"ERR invalid cursor: {END.decode()}, or what the last RANGE answered")
+                start = max(start, begin)
+            case _:
+                return SYNTAX_ERROR
+    return _range_commands(b"RANGE", start, end, limit, values, stats)
+
+
+def _prepare_numbers(args: list[bytes]) -> Prepared:
+    """COUNT and SUM."""
+    name, *bounds = args
+    stats = len(bounds) % 2 == 1 and bounds[-1].upper() == b"STATS"
+    if stats:
+        bounds.pop()
+    if len(bounds) not in (0, 2):
+        return SYNTAX_ERROR
+    start, end = bounds or (b"", b"")
+    return _range_commands(name.upper(), start, end, 0, False, stats)
+
+
+def _prepare_cluster(args: list[bytes]) -> Prepared:
+    _, subcommand, *rest = args
+    subcommand = subcommand.upper()
+    if subcommand == COUNT_IN_SLOT and len(rest) == 1:
+        slot = parse_integer(rest[0])
+        if slot is None or not 0 <= slot < SLOTS:
+            return error_line(f"ERR Invalid slot; there are 0 to {SLOTS - 1}")
+        return CrossShardCommand(encode((b"CLUSTER", subcommand, slot)))
+    if subcommand in SUBCOMMANDS and len(rest) == SUBCOMMANDS[subcommand][0]:
+        return CrossShardCommand(encode((b"CLUSTER", subcommand, *rest)))
+    known = ", ".join(name.decode() for name in (*SUBCOMMANDS, COUNT_IN_SLOT))
+    return error_line(f"ERR unknown subcommand or wrong number of arguments; CLUSTER knows {known}")
+
+
+def _prepare_word(args: list[bytes]) -> Prepared:
+    return CrossShardCommand(encode((args[0].upper(),)))
+
+
+def _range_commands(name: bytes, start: bytes, end: bytes, limit: int, values: bool, stats: bool) -> Prepared:
+    if max(len(start) - 1, len(end)) > MAX_KEY_BYTES:
+        return KEY_TOO_LONG
+    return CrossShardCommand(encode((name, start, end or None, limit, values, stats, None)))
+
+
+def _read(
+    name: str, arity: int, summary: str, prepare_it: _Prepare, *, names_keys: bool = True
+) -> tuple[CommandSpec, _Prepare]:
+    return CommandSpec(name, arity, Kind.READ, summary, READ_FLAGS, names_keys=names_keys), prepare_it
+
+
+_OWN = (
+    _read(
+        "RANGE",
+        -3,
+        "START END [LIMIT N] [VALUES] [CURSOR C] [STATS]: a cursor, and keys in order, from START up to but"
+        ' without END; "" is the end of all.',
+        _prepare_range,
+    ),
+    _read("COUNT", -1, "[START END] [STATS]: how many keys there are.", _prepare_numbers),
+    _read("SUM", -1, "[START END] [STATS]: the sum of the integer values.", _prepare_numbers),
+    _read(
+        "CLUSTER",
+        -2,
+        "SLOTS, SHARDS, NODES, INFO, MYID, KEYSLOT KEY: the map, for clients of Redis Cluster.",
+        _prepare_cluster,
+        names_keys=False,
+    ),
+    *(
+        _read(
+            name.decode(),
+            1,
+            "Has no effect: every node accepts every command.",
+            _prepare_word,
+            names_keys=False,
+        )
+        for name in CONNECTION_MODES
+    ),
+)
+
+_ALONE = {"MGET": 2, "MSET": 3, "DEL": 2, "UNLINK": 2, "EXISTS": 2, "DBSIZE": 0, "KEYS": 0, "SCAN": 0}
+"""Cross-shard commands, with the argument count at which they have a single key."""
+_SUMMARIES = {
+    "MGET": "The values of several keys; those of different shards are read one after another.",
+    "MSET": "Sets several keys, atomically only within each shard: some may succeed while others fail.",
+}
+
+COMMANDS: Mapping[str, CommandSpec] = MappingProxyType(
+    {
+        **{
+            name: msgspec.structs.replace(command.spec, summary=_SUMMARIES.get(name, command.spec.summary))
+            for name, command in table.COMMANDS.items()
+        },
+        **{spec.name: spec for spec, _ in _OWN},
+    }
+)
+"""By upper-case name."""
+
+_PREPARE: Mapping[str, _Prepare] = {
+    **{
+        name: _cross_shard(command.prepare, _ALONE[name]) if name in _ALONE else command.prepare
+        for name, command in table.COMMANDS.items()
+    },
+    **{spec.name: prepare_it for spec, prepare_it in _OWN},
+}

@@ -1,0 +1,82 @@
+"""Admin commands of the directory's leader: change the store's settings, and order moves."""
+
+import asyncio
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, TypeVar
+
+import msgspec
+
+from faultlab.contract.sharding import MoveOrder, MoveReply, SettingsReply, StoreSettings
+from faultlab.systems.sharding.directory import changes
+from faultlab.systems.sharding.directory.controller import Controller
+from faultlab.systems.sharding.directory.maps import Maps
+from faultlab.systems.sharding.placement.shard_map import ShardMap
+
+if TYPE_CHECKING:  # not loaded: aiohttp takes its time
+    from faultlab.runtime.admin import Action
+
+_POLL_S = 0.01
+_PATIENCE_S = 2.0
+_T = TypeVar("_T")
+
+
+class AdminCommands:
+    """A node's admin commands. Any but the directory's leader answers 409 and names the leader."""
+
+    def __init__(
+        self, controller: Controller, maps: Maps, leads: Callable[[], bool], leader: Callable[[], str | None]
+    ) -> None:
+        """`leads()`: whether this node leads the directory; `leader()`: who does."""
+        self._controller = controller
+        self._maps = maps
+        self._leads = leads
+        self._leader = leader
+        self.actions: Mapping[str, Action] = {"/settings": self.settings, "/moves": self.moves}
+
+    async def settings(self, body: bytes) -> tuple[int, msgspec.Struct]:
+        """`POST /settings`: 200 once the store is so, 202 while it is on its way. Raises ValueError."""
+        wanted = _decode(body, StoreSettings)
+        if not self._leads() or self._maps.current is None:
+            return 409, SettingsReply(False, leader=self._leader())
+        await self._change(lambda old: changes.with_settings(old, wanted))
+        current = self._maps.current
+        waiting_for = changes.missing(current, wanted)
+        return (202 if waiting_for else 200), SettingsReply(waiting_for is None, waiting_for)
+
+    async def moves(self, body: bytes) -> tuple[int, msgspec.Struct]:
+        """`POST /moves`: 200 with the number of the move that was begun, or cancelled; 409 where the map does
+        not allow it. Raises ValueError."""
+        order = _decode(body, MoveOrder)
+        if not self._leads() or self._maps.current is None:
+            return 409, MoveReply(leader=self._leader())
+        try:
+            changed = await self._change(lambda old: changes.ordered(old, order))
+        except changes.NotNow as error:
+            return 409, MoveReply(error=str(error))
+        if not changed:
+            return 409, MoveReply(error="the map could not be changed in time; try again")
+        current = self._maps.current
+        return 200, MoveReply(order.move or current.last_move or None)
+
+    async def _change(self, how: Callable[[ShardMap], ShardMap]) -> bool:
+        """Whether the map is as wanted; `how` gives the same map where nothing is to be changed."""
+        for _ in range(int(_PATIENCE_S / _POLL_S)):
+            old = self._maps.current
+            assert old is not None
+            new = how(old)
+            if new is old:
+                return True
+            changed = asyncio.get_running_loop().create_future()
+            if self._controller.change(new, changed.set_result):
+                if await changed:
+                    return True
+            else:
+                await asyncio.sleep(_POLL_S)
+        return False
+
+
+def _decode(body: bytes, kind: type[_T]) -> _T:
+    try:
+        return msgspec.json.decode(body, type=kind)
+    except msgspec.MsgspecError as error:
+        raise ValueError(f"the body is not a valid {kind.__name__}: {error}") from error

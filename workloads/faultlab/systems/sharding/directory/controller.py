@@ -1,0 +1,241 @@
+"""Directs the store, on the node that leads the directory: founds shards and sees moves through.
+
+It has no durable state: the directory's next leader finds the pending moves in the map, queries the groups
+and resumes. The map changes by one compare-and-set at a time, which fences off former leaders.
+"""
+
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from faultlab.contract.facts.sharding import MoveNotice
+from faultlab.contract.sharding import ShardsConfig
+from faultlab.runtime.resp.encoder import Result
+from faultlab.runtime.resp.handler import Kind
+from faultlab.systems.raft.kv.commands import COMMANDS, prepare
+from faultlab.systems.sharding.events import EventEmitter
+
+from ..placement.intervals import Interval, intersection
+from ..placement.partition import first_map
+from ..placement.shard_map import DIRECTORY, GroupId, Move, Scattered, ShardMap
+from ..placement.space import behind_all
+from ..store import steps
+from . import changes
+from .maps import Maps, encode_map
+
+MAP_KEY = b"map"
+"""The map's key in the directory's store."""
+
+OTHER_CHANGE = "another change came first"
+
+Ask = Callable[[GroupId, Kind, bytes, Callable[[Result], None]], None]
+"""Sends a group a command; the result is an error line on failure or an unknown outcome."""
+
+
+class Controller:
+    """Drives map changes and moves while this node leads the directory."""
+
+    def __init__(self, config: ShardsConfig, maps: Maps, ask: Ask, emitter: EventEmitter) -> None:
+        self._config = config
+        self._maps = maps
+        self._ask = ask
+        self._emitter = emitter
+        self._writing = False
+        self._founded: set[GroupId] = set()
+        """Groups that are known to have their first places."""
+        self._begun: set[int] = set()
+        """Moves that their sources are known to have begun."""
+        self._known: dict[GroupId, int] = {}
+        """By group: the version of the map that it requires, as far as this node has seen to it."""
+        self._reported_version = 0
+        """The number of the latest move whose beginning was reported."""
+        self._asked: set[GroupId] = set()
+        """Those with a request in flight."""
+
+    def stop(self) -> None:
+        """Another node directs the store."""
+        self._founded.clear()
+        self._begun.clear()
+        self._known.clear()
+
+    def advance(self) -> None:
+        """Takes the next steps. For the directory's leader, whenever time passes."""
+        if self._writing:
+            return
+        current = self._maps.current
+        if current is None:
+            self._begin()
+            return
+        self._found_shards(current)
+        unfounded = {where.group for where in current.shards.values()} - self._founded
+        for move in current.moves:
+            # A group that had a part in a move before it got its first places would never get them.
+            if unfounded.isdisjoint((move.source_group, move.target_group)):
+                self._see_through(move)
+        self._make_known(current)
+
+    @property
+    def is_free(self) -> bool:
+        """Whether a change of the map may be asked for."""
+        return not self._writing
+
+    def emit_changes(self, new: ShardMap) -> None:
+        """The map has changed, and this node leads the directory."""
+        self._emitter.emit("MapChanged", f"has version {new.version} of the map", "detail", index=new.version)
+        for move in new.moves:
+            if move.id > self._reported_version:
+                self._reported_version = move.id
+                message = f"begins {describe(move)}: {move.reason or 'no reason given'}"
+                facts = MoveNotice(move.kind, description=message, shard=move.source)
+                self._emitter.emit("MoveBegun", message, index=move.id, detail=move.kind, facts=facts)
+
+    def change(self, new: ShardMap, on_done: Callable[[bool], None]) -> bool:
+        """Makes this the map; then `on_done(whether it is)`. False where another change is under way: ask
+        again."""
+        if self._writing:
+            return False
+        old = self._maps.current
+        assert old is not None
+        encoded = encode_map(new)
+        self._write("CAS", [encode_map(old), encoded], encoded, on_done)
+        return True
+
+    def scatter(self, rule: Scattered, on_done: Callable[[str], None]) -> None:
+        """Sets the rule if none of its keys is there yet, as such a key could then be written in two places;
+        `on_done(why not)`, which is empty once the rule is set."""
+        current = self._maps.current
+        assert current is not None
+        keys = (Interval(rule.first, behind_all(rule.prefix)),)
+        groups = {
+            where.group
+            for shard, where in current.shards.items()
+            if intersection(current.places_of(shard), keys)
+        }
+        if not groups.isdisjoint(changes.busy_groups(current)):
+            on_done("their shard takes part in a move")
+            return
+        answers: list[Result] = []
+
+        def answered(result: Result) -> None:
+            answers.append(result)
+            if len(answers) < len(groups):
+                return
+            if any(answers):
+                on_done("some of these keys are there already, or a shard did not answer")
+            elif self._maps.current is not current or not self.change(
+                changes.set_rule(current, rule), lambda changed: on_done("" if changed else OTHER_CHANGE)
+            ):
+                on_done(OTHER_CHANGE)
+
+        for group in groups:
+            self._ask(group, Kind.READ, steps.count(*keys[0], False), answered)
+
+    def _begin(self) -> None:
+        """Creates the store's first map, unless another leader already has."""
+        config = self._config
+        first = first_map(config.partitioning, config.shards, config.replicas, config.settings.nodes)
+        first = replace(first, mitigation=config.settings.mitigator, readers=config.settings.read_replicas)
+        readers = min(config.settings.read_replicas, config.replicas - 1)
+        if readers:
+            first = changes.set_readers(first, first.shards, readers)
+        encoded = encode_map(first)
+        self._write("SETNX", [encoded], encoded, lambda _: None)
+
+    def _write(self, name: str, values: list[bytes], encoded: bytes, on_done: Callable[[bool], None]) -> None:
+        command = prepare(COMMANDS[name], [name.encode(), MAP_KEY, *values], "")
+        assert isinstance(command, bytes)
+        self._writing = True
+
+        def written(result: Result) -> None:
+            self._writing = False
+            if result == 1:
+                self._maps.take(encoded, spread=True)
+            on_done(result == 1)
+
+        self._ask(DIRECTORY, Kind.WRITE, command, written)
+
+    def _found_shards(self, current: ShardMap) -> None:
+        """Gives each group of the first map its places. One that has had any does not take them again."""
+        for shard, where in current.shards.items():
+            group = where.group
+            if group not in self._founded:
+                self._ask_once(
+                    group, Kind.WRITE, steps.found(current.places_of(shard)), self._was_founded(group)
+                )
+
+    def _was_founded(self, group: GroupId) -> Callable[[Result], None]:
+        def answered(result: Result) -> None:
+            if result == "+OK":
+                self._founded.add(group)
+
+        return answered
+
+    def _make_known(self, current: ShardMap) -> None:
+        """Makes the shards of sub-sharded counters record the map version that introduced the rule."""
+        for key, since in current.counted_since.items():
+            group = self._maps.group_of(key)
+            if group is not None and self._known.get(group, 0) < since:
+                self._ask_once(group, Kind.WRITE, steps.know(since), self._is_known(group, since))
+
+    def _is_known(self, group: GroupId, since: int) -> Callable[[Result], None]:
+        def answered(result: Result) -> None:
+            if result == "+OK":
+                self._known[group] = since
+
+        return answered
+
+    def _see_through(self, move: Move) -> None:
+        """Starts the move at the source, polls its progress, and records the outcome."""
+        if move.cancelled:
+            self._ask_once(move.target_group, Kind.WRITE, steps.refuse(move.id), lambda _: None)
+
+        def answered(result: Result) -> None:
+            if not isinstance(result, list):
+                return
+            self._begun.add(move.id)
+            if result[0] == b"gave":
+                self._end(move, changes.done, "MoveDone", "is done")
+            elif result[0] == b"kept":
+                self._end(move, changes.given_up, "MoveCancelled", "was cancelled")
+
+        if move.id in self._begun:
+            self._ask_once(move.source_group, Kind.READ, steps.ask(move.id), answered)
+        else:
+            command = steps.begin(move.id, move.places, move.target_group)
+            self._ask_once(move.source_group, Kind.WRITE, command, answered)
+
+    def _end(self, move: Move, how: Callable[[ShardMap, Move], ShardMap], event: str, what: str) -> None:
+        current = self._maps.current
+        if current is None or all(other.id != move.id for other in current.moves):
+            return
+
+        def on_done(changed: bool) -> None:
+            if not changed:
+                return
+            self._begun.discard(move.id)
+            facts = MoveNotice(move.kind, description=f"{describe(move)} {what}", shard=move.source)
+            message = f"says that {facts.description}"
+            self._emitter.emit(event, message, index=move.id, detail=move.kind, facts=facts)
+
+        self.change(how(current, move), on_done)
+
+    def _ask_once(self, group: GroupId, kind: Kind, command: bytes, then: Callable[[Result], None]) -> None:
+        if group in self._asked:
+            return
+        self._asked.add(group)
+
+        def answered(result: Result) -> None:
+            self._asked.discard(group)
+            then(result)
+
+        self._ask(group, kind, command, answered)
+
+
+def describe(move: Move) -> str:
+    """Returns a human-readable description."""
+    match move.kind:
+        case "move":
+            return f"the move of shard {move.source} to {', '.join(move.nodes)}"
+        case "split":
+            return f"the split of shard {move.source}, whose second part is shard {move.target}"
+    return f"the merging of shard {move.source} into shard {move.target}"

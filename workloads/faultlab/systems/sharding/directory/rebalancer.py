@@ -1,0 +1,184 @@
+"""Rebalances the store from the directory's leader, when nodes join or leave and for hot spots.
+
+The mitigator decides what to do about hot spots (mitigator/); this module records its decisions and, in mode
+`act`, applies them.
+"""
+
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from typing import Protocol, TypeAlias
+
+import msgspec
+
+from faultlab.contract.facts.sharding import CureNotice, HotSpotNotice
+from faultlab.contract.sharding import DecisionStatus, HotSpotKind, Mitigation
+from faultlab.systems.sharding.directory.actions import act, next_by_plan
+from faultlab.systems.sharding.directory.changes import NotNow
+from faultlab.systems.sharding.directory.controller import OTHER_CHANGE, Controller
+from faultlab.systems.sharding.directory.loads import Loads
+from faultlab.systems.sharding.events import EventEmitter
+from faultlab.systems.sharding.mitigator.contract import Decision, DropRule, HotSpot, NodeSample, SetRule
+from faultlab.systems.sharding.placement.shard_map import Scattered, ShardMap
+
+Spot: TypeAlias = tuple[HotSpotKind, str]
+"""Its kind and where it is."""
+
+INTERVAL_S = 0.5
+"""The interval between load evaluations."""
+PICTURE_S = 1.0
+KEPT_DECISIONS = 20
+POPULAR_SHARE = 0.1
+"""A key with at least this share of all operations is reported."""
+
+
+class Planner(Protocol):
+    """The mitigator."""
+
+    settings: Mitigation
+    readers: int
+
+    @property
+    def hot_spots(self) -> tuple[HotSpot, ...]:
+        """Returns the current hot spots."""
+        ...
+
+    def evaluate(self, now_s: float, shard_map: ShardMap, samples: Sequence[NodeSample]) -> list[Decision]:
+        """Evaluates the samples and returns the decisions to take now."""
+        ...
+
+
+class Rebalancer:
+    """Runs the rebalancing loop while this node leads the directory."""
+
+    def __init__(
+        self,
+        controller: Controller,
+        loads: Loads,
+        emitter: EventEmitter,
+        make: Callable[[Mitigation, int], Planner],
+    ) -> None:
+        """`make` creates a mitigator from its settings and the number of permanent read replicas."""
+        self._controller = controller
+        self._loads = loads
+        self._emitter = emitter
+        self._make = make
+        self._mitigator: Planner | None = None
+        self._next_evaluation_s = self._next_picture_s = 0.0
+        self.decisions: deque[DecisionStatus] = deque(maxlen=KEPT_DECISIONS)
+        """The latest, the newest last."""
+
+    def stop(self) -> None:
+        """Another node directs the store."""
+        self._mitigator = None
+
+    def advance(self, now_s: float, current: ShardMap) -> None:
+        """Runs one iteration; the directory's leader calls it periodically."""
+        if now_s >= self._next_picture_s:
+            self._next_picture_s = now_s + PICTURE_S
+            self._emit_loads(now_s)
+        planned = next_by_plan(current, self._loads.by_shard(now_s) or None)
+        if planned is not current:
+            self._controller.change(planned, lambda _: None)
+        elif now_s >= self._next_evaluation_s:
+            self._next_evaluation_s = now_s + INTERVAL_S
+            self._evaluate(now_s, current)
+
+    def _emit_loads(self, now_s: float) -> None:
+        picture = self._loads.picture(now_s)
+        busiest = max(picture.nodes, key=picture.nodes.__getitem__, default=None)
+        if busiest is not None:
+            message = (
+                f"sees that {busiest} is the busiest node, with {picture.nodes[busiest]:.0f} operations/s"
+            )
+            self._emitter.emit(
+                "LoadSeen", message, "checkpoint", detail=msgspec.json.encode(picture).decode(), facts=picture
+            )
+
+    def _evaluate(self, now_s: float, current: ShardMap) -> None:
+        settings = current.mitigation
+        if settings.mode == "off":
+            self._mitigator = None
+            return
+        if self._mitigator is None:
+            self._mitigator = self._make(settings, current.readers)
+        # Keep the mitigator across settings changes: only it knows its past splits and actions.
+        mitigator = self._mitigator
+        mitigator.settings, mitigator.readers = settings, current.readers
+        before = {(spot.kind, spot.where): spot for spot in mitigator.hot_spots}
+        decisions = mitigator.evaluate(now_s, current, self._loads.samples(now_s))
+        self._emit_spots(now_s, before, {(spot.kind, spot.where): spot for spot in mitigator.hot_spots})
+        new = current
+        done: list[Decision] = []
+        for decision in decisions:
+            if settings.mode == "observe" or decision.action is None:
+                self._write_down(decision, acted=False)
+                continue
+            if isinstance(decision.action, SetRule) and isinstance(decision.action.rule, Scattered):
+                self._controller.scatter(decision.action.rule, partial(self._scattered, decision))
+                continue
+            try:
+                new = act(new, decision.action, decision.what)
+                done.append(decision)
+            except NotNow as error:
+                self._write_down(decision, acted=False, why=str(error))
+        if new is not current:
+            self._controller.change(new, lambda changed: self._changed(done, changed))
+
+    def _emit_spots(self, now_s: float, before: Mapping[Spot, HotSpot], now: Mapping[Spot, HotSpot]) -> None:
+        for key in now.keys() - before.keys():
+            spot = now[key]
+            cause = "" if spot.kind == "node" else f" because of {spot.where}"
+            description = f"{spot.node} is a hot spot{cause}: it carries {spot.heat:.2f} times the mean"
+            facts = HotSpotNotice(spot.where, description=description, shard=_hot_shard(spot), node=spot.node)
+            self._emitter.emit("HotSpotFound", f"says that {description}", detail=spot.where, facts=facts)
+        for key in before.keys() - now.keys():
+            spot = before[key]
+            description = describe_relief(spot, self._loads, now_s)
+            facts = HotSpotNotice(spot.where, description=description, node=spot.node)
+            self._emitter.emit("HotSpotGone", f"says that {description}", detail=spot.where, facts=facts)
+
+    def _scattered(self, decision: Decision, why_not: str) -> None:
+        self._write_down(decision, acted=not why_not, why=why_not)
+
+    def _changed(self, decisions: Sequence[Decision], changed: bool) -> None:
+        for decision in decisions:
+            self._write_down(decision, acted=changed, why="" if changed else OTHER_CHANGE)
+
+    def _write_down(self, decision: Decision, *, acted: bool, why: str = "") -> None:
+        what = f"{decision.what} ({why})" if why else decision.what
+        kind = "CureEnded" if decision.spot is None else "CureApplied" if acted else "CureRefused"
+        spot = decision.spot
+        facts = CureNotice(
+            decision.cure,
+            description=what,
+            shard=_shard_of(decision),
+            node=None if spot is None else spot.node,
+        )
+        self._emitter.emit(kind, f"decides: {what}", detail=decision.cure, facts=facts)
+        self.decisions.append(DecisionStatus(self._emitter.clock.wall_time(), decision.cure, what, acted))
+
+
+def describe_relief(spot: HotSpot, loads: Loads, now_s: float) -> str:
+    """How a hot spot ended. It is the node that cools down: the key may be as popular as before."""
+    if all(sample.node != spot.node for sample in loads.samples(now_s)):
+        return f"{spot.node}, which was a hot spot, no longer reports its load"
+    relief = f"{spot.node} no longer stands out"
+    if spot.kind == "key" and spot.key is not None:
+        name = spot.key.decode("utf-8", "replace")
+        share = next((hot.share for hot in loads.hot_keys(now_s) if hot.key == name), 0.0)
+        if share >= POPULAR_SHARE:
+            return f"{relief}, although {spot.where} still gets {share:.0%} of all operations"
+    return relief
+
+
+def _hot_shard(spot: HotSpot) -> int | None:
+    """None where the cause is a whole node or a single key."""
+    return spot.shard if spot.kind in ("range", "frontier") else None
+
+
+def _shard_of(decision: Decision) -> int | None:
+    """The shard that a decision changes, or else the one that is hot."""
+    if decision.action is not None and not isinstance(decision.action, SetRule | DropRule):
+        return decision.action.shard
+    return None if decision.spot is None else _hot_shard(decision.spot)

@@ -1,0 +1,113 @@
+"""A node's events: its own, and the relevant ones of its groups."""
+
+import logging
+from typing import Any
+
+import msgspec
+
+from faultlab.contract.facts import Facts
+from faultlab.contract.facts.sharding import GroupLed, Handover
+from faultlab.contract.member import MemberEvent, Weight
+from faultlab.runtime.clock import Clock
+from faultlab.runtime.events import EventRing
+from faultlab.systems.raft.core.messages import SnapshotMeta
+from faultlab.systems.raft.core.ready import CoreEvent
+from faultlab.systems.raft.kv.store import KeyValueStore
+from faultlab.systems.raft.node.events import MAX_STRIDE, EventReporter
+from faultlab.systems.sharding.placement.intervals import Intervals
+from faultlab.systems.sharding.placement.shard_map import GroupId, ShardId
+
+log = logging.getLogger("faultlab.sharding")
+
+
+class EventEmitter:
+    """One node's events."""
+
+    def __init__(self, node: str, clock: Clock, incarnation: str) -> None:
+        """`incarnation` distinguishes this process from others of the same node."""
+        self.node = node
+        self.clock = clock
+        self.incarnation = incarnation
+        self.events: EventRing[MemberEvent] = EventRing()
+
+    def emit(
+        self,
+        kind: str,
+        message: str,
+        weight: Weight = "news",
+        term: int | None = None,
+        facts: Facts | None = None,
+        **fields: Any,
+    ) -> None:
+        """Emits an event; `message` is prefixed with the node's name."""
+        if weight in ("news", "alarm"):
+            log.info("%s %s", self.node, message)
+        self.events.add(
+            MemberEvent(
+                id=self.events.next_id,
+                member=self.node,
+                type=kind,
+                term=term,
+                wall_time=self.clock.wall_time(),
+                monotonic_ns=self.clock.monotonic_ns(),
+                incarnation=self.incarnation,
+                message=f"{self.node} {message}",
+                weight=weight,
+                facts=None if facts is None else facts.as_json(),
+                **fields,
+            )
+        )
+
+
+def emit_handover(
+    emitter: EventEmitter, move: int, group: GroupId, shard: ShardId, places: Intervals, *, owned: bool
+) -> None:
+    """A group that this node leads has begun, or ceased, to own places."""
+    pieces = tuple((start.hex(), None if end is None else end.hex()) for start, end in places)
+    handover = Handover(move, group, shard, pieces)
+    detail = msgspec.json.encode(handover).decode()
+    does = "begins to own" if owned else "ceases to own"
+    what = f"{len(pieces)} part{'s' * (len(pieces) != 1)} of the keys"
+    message = f"says that group {group} {does} {what}"
+    emitter.emit("Took" if owned else "Gave", message, "detail", index=move, detail=detail, facts=handover)
+
+
+def directory_watch(emitter: EventEmitter, tick_s: float) -> EventReporter:
+    """Returns the reporter for the directory, which emits all the events of a RaftCluster."""
+    watch = EventReporter(emitter.node, emitter.clock, tick_s, emitter.incarnation)
+    watch.events = emitter.events
+    return watch
+
+
+class GroupWatch(EventReporter):
+    """Suppresses most events of a shard's group, because there are many groups and each holds elections."""
+
+    def __init__(self, emitter: EventEmitter, tick_s: float, group: GroupId) -> None:
+        super().__init__(emitter.node, emitter.clock, tick_s, emitter.incarnation)
+        self.events = emitter.events
+        self.stride = MAX_STRIDE
+        self.shard = f"group {group}"
+        """The display name of the group's shard."""
+        self._group = group
+        self._emitter = emitter
+
+    def core(self, event: CoreEvent) -> None:
+        """Emits only elections and violated invariants."""
+        if event.type == "LeaderElected":
+            self._emitter.emit(
+                "ShardLed",
+                f"leads {self.shard}",
+                "detail",
+                event.term,
+                GroupLed(self._group),
+                detail=self.shard,
+            )
+        elif event.type == "InvariantViolated":
+            message = f"detected a broken invariant ({self.shard}, {event.detail})"
+            self._emitter.emit(event.type, message, "alarm", event.term, detail=event.detail)
+
+    def checkpoint(self, store: KeyValueStore) -> None:
+        """Ignores checkpoints."""
+
+    def snapshot_taken(self, meta: SnapshotMeta, detail: str) -> None:
+        """Ignores snapshots."""

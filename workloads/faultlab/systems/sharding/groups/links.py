@@ -1,0 +1,183 @@
+"""Multiplexes a node's groups onto its links, with one frame per peer in each turn of the loop.
+
+A frame is a MessagePack array `[group, payload, group, payload, ...]` of what the groups' nodes would have
+sent one by one. Negative numbers are not groups; versions that do not know them ignore such parts.
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
+
+import msgspec
+
+from faultlab.runtime.errors import ProtocolError
+from faultlab.runtime.host import Link, Peers, Scheduler
+from faultlab.runtime.peers.frames import FIRST_CHANNEL
+from faultlab.systems.raft.core.configuration import NodeId, name_of
+
+from ..placement.shard_map import GroupId
+
+GROUPS_CHANNEL = FIRST_CHANNEL
+"""Messages of Raft: one that is lost, or comes twice, does no harm."""
+
+CONTROL = -1
+"""A message between nodes (replacement/rejoin.py)."""
+ADDRESSED = -2
+"""`[group, sender, recipient, payload]`, where one of the two Raft ids is not just its node's name."""
+
+MAX_FRAME_BYTES = 4 * 1024 * 1024
+"""Messages that would make a frame longer go into the next one."""
+
+_encode = msgspec.msgpack.Encoder().encode
+_decode = msgspec.msgpack.Decoder(list[int | bytes]).decode
+_addressed = msgspec.msgpack.Decoder(tuple[GroupId, NodeId, NodeId, bytes])
+
+
+class _Outbox:
+    """Messages queued for one peer in this iteration of the event loop."""
+
+    __slots__ = ("bulk", "urgent")
+
+    def __init__(self) -> None:
+        self.urgent: list[int | bytes] = []
+        self.bulk: list[int | bytes] = []
+
+
+class GroupLinks:
+    """The node's links as its groups share them."""
+
+    def __init__(self, peers: Peers, scheduler: Scheduler) -> None:
+        self._links = peers.links
+        self._scheduler = scheduler
+        self._outboxes: dict[str, _Outbox] = {}
+
+    def of(self, group: GroupId, sender: NodeId) -> "GroupPeers":
+        """Returns a group's view of its peers."""
+        return GroupPeers(_LinksById(partial(GroupLink, self, group, sender)))
+
+    def link(self, peer: str) -> Link | None:
+        """The node's own."""
+        return self._links.get(peer)
+
+    def outbox(self, peer: str) -> _Outbox:
+        """Returns the queue that is sent at the end of this iteration of the event loop."""
+        outbox = self._outboxes.get(peer)
+        if outbox is None:
+            if not self._outboxes:
+                self._scheduler.call_soon(self._flush)
+            outbox = self._outboxes[peer] = _Outbox()
+        return outbox
+
+    def _flush(self) -> None:
+        outboxes, self._outboxes = self._outboxes, {}
+        for peer, outbox in outboxes.items():
+            link = self._links.get(peer)
+            if link is None:
+                continue
+            if outbox.urgent:
+                for parts in _cut(outbox.urgent):
+                    link.send_urgent(GROUPS_CHANNEL, _encode(parts))
+            if outbox.bulk:
+                for parts in _cut(outbox.bulk):
+                    link.send_bulk(GROUPS_CHANNEL, _encode(parts))
+
+
+class GroupLink:
+    """A `Link` between two members of one group."""
+
+    __slots__ = ("_group", "_ids", "_links", "_peer")
+
+    def __init__(self, links: GroupLinks, group: GroupId, sender: NodeId, to: NodeId) -> None:
+        self._links = links
+        self._group = group
+        self._peer = name_of(to)
+        self._ids = None if (sender, to) == (name_of(sender), self._peer) else (sender, to)
+
+    @property
+    def connected(self) -> bool:
+        """Whether the link to the peer's node is up."""
+        link = self._links.link(self._peer)
+        return link is not None and link.connected
+
+    def send_urgent(self, channel: int, payload: bytes) -> None:
+        """Queues an urgent message. There is one channel: groups pass on no requests."""
+        del channel
+        self._links.outbox(self._peer).urgent += self._part(payload)
+
+    def send_bulk(self, channel: int, payload: bytes) -> None:
+        """Queues a bulk message."""
+        del channel
+        self._links.outbox(self._peer).bulk += self._part(payload)
+
+    def send_request(self, channel: int, payload: bytes) -> bool:
+        """Sends nothing, because the router forwards requests (router/)."""
+        del channel, payload
+        return False
+
+    def _part(self, payload: bytes) -> tuple[int, bytes]:
+        if self._ids is None:
+            return self._group, payload
+        return ADDRESSED, _encode((self._group, *self._ids, payload))
+
+
+class _LinksById(Mapping[NodeId, Link]):
+    """Makes links on demand: a member has to answer ids that its configuration does not list yet."""
+
+    def __init__(self, make: Callable[[NodeId], Link]) -> None:
+        self._make = make
+        self._made: dict[NodeId, Link] = {}
+
+    def __getitem__(self, to: NodeId) -> Link:
+        link = self._made.get(to)
+        if link is None:
+            link = self._made[to] = self._make(to)
+        return link
+
+    def __iter__(self) -> Iterator[NodeId]:
+        return iter(self._made)
+
+    def __len__(self) -> int:
+        return len(self._made)
+
+
+class GroupPeers:
+    """The `Peers` of one group, whose nodes never change."""
+
+    def __init__(self, links: Mapping[str, Link]) -> None:
+        self.links = links
+
+    def update_peers(self, peers: Mapping[str, tuple[str, int]]) -> None:
+        """The node dials, by its map."""
+
+
+def read_parts(payload: bytes) -> Iterator[tuple[GroupId, bytes]]:
+    """Groups and payloads of a frame; raises ProtocolError for one that is none."""
+    try:
+        parts = _decode(payload)
+    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
+        raise ProtocolError(f"{len(payload)} bytes are not a frame of groups' messages: {error}") from error
+    if len(parts) % 2:
+        raise ProtocolError("a frame of groups' messages ends with a group that has no messages")
+    for group, data in zip(parts[::2], parts[1::2], strict=True):
+        if type(group) is not int or type(data) is not bytes:
+            raise ProtocolError("a frame of groups' messages has them in the wrong order")
+        yield group, data
+
+
+def read_addressed(data: bytes) -> tuple[GroupId, NodeId, NodeId, bytes]:
+    """Group, sender, recipient and payload of an ADDRESSED part; raises ProtocolError."""
+    try:
+        return _addressed.decode(data)
+    except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+        raise ProtocolError(f"malformed message for a group: {error}") from error
+
+
+def _cut(parts: list[int | bytes]) -> Iterator[list[int | bytes]]:
+    """Splits messages into frames of about MAX_FRAME_BYTES; a longer message gets its own frame."""
+    begin = size = 0
+    for at in range(1, len(parts), 2):
+        length = len(parts[at])  # type: ignore[arg-type]
+        if size and size + length > MAX_FRAME_BYTES:
+            yield parts[begin : at - 1]
+            begin, size = at - 1, 0
+        size += length
+    yield parts[begin:]

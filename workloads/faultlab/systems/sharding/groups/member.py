@@ -1,0 +1,95 @@
+"""One node's member of one group: a RaftNode as in a RaftCluster, on what the node's groups share."""
+
+import random
+from collections.abc import Callable
+from typing import NamedTuple
+
+import msgspec
+
+from faultlab.contract.member import RaftConfig
+from faultlab.runtime.clock import Clock
+from faultlab.runtime.disk import DiskQueue
+from faultlab.runtime.host import Timer
+from faultlab.systems.raft.core.config import CoreConfig
+from faultlab.systems.raft.core.configuration import id_at, name_of
+from faultlab.systems.raft.core.raft import Raft
+from faultlab.systems.raft.kv.store import KeyValueStore
+from faultlab.systems.raft.node.events import EventReporter
+from faultlab.systems.raft.node.host import Host
+from faultlab.systems.raft.node.raft_node import RaftNode
+from faultlab.systems.raft.settings import core_config
+
+from ..placement.shard_map import GroupId, ShardId
+from .links import GroupLinks
+from .shared_log import SharedLog
+
+
+class Shared(NamedTuple):
+    """Resources shared by all groups of a node."""
+
+    node: str
+    log: SharedLog
+    links: GroupLinks
+    timer: Timer
+    clock: Clock
+    disk: DiskQueue
+    rng: random.Random
+    settings: RaftConfig
+    """The settings of every group; its members and priorities do not matter."""
+    on_broken: Callable[[BaseException], None]
+    core_settings: Callable[[CoreConfig], CoreConfig] = lambda config: config
+    """For the simulator: other sizes than a process has."""
+
+
+class GroupMember:
+    """A member that runs."""
+
+    def __init__(self, group: GroupId, shared: Shared, store: KeyValueStore, watch: EventReporter) -> None:
+        """Opens a group that exists in the node's log. Raises StorageError, or BadState."""
+        self.group = group
+        self.store = store
+        self._priorities: dict[str, int] = {}
+        """The core checks these continuously, and transfers leadership by priority
+        (raft/core/transfer.py)."""
+        storage, recovered = shared.log.open(group)
+        founding = shared.log.groups[group]
+        member_id = shared.node if founding.members.voters else id_at(shared.node, founding.version)
+        if recovered.snapshot.index:
+            store.restore(storage.read_snapshot(recovered.snapshot))
+        config = msgspec.structs.replace(shared.settings, priorities=self._priorities)
+        core = Raft(
+            shared.core_settings(core_config(config, member_id)),
+            recovered.hard_state,
+            recovered.snapshot,
+            recovered.entries,
+            shared.rng,
+            shared.clock.monotonic_ns,
+        )
+        peers = shared.links.of(group, member_id)
+        host = Host(shared.timer, shared.clock, storage, shared.disk, peers, shares_log=True)
+        self.shard: ShardId | None = None
+        """The shard that the group holds, by the latest map."""
+        self.node = RaftNode(config, member_id, core, store, host, watch, shared.on_broken)
+
+    @property
+    def leads(self) -> bool:
+        """Whether this node leads the group, as far as it knows."""
+        return self.node.core.role == "leader"
+
+    @property
+    def leader(self) -> str | None:
+        """Returns the group's leader, as far as this node knows."""
+        leader = self.node.core.leader
+        return None if leader is None else name_of(leader)
+
+    @property
+    def votes(self) -> bool:
+        """False while a replacement is catching up, until its promotion is committed."""
+        core, member_id = self.node.core, self.node.member_id
+        return member_id in core.configuration_at(core.commit).voters
+
+    def prefer(self, leader: str) -> None:
+        """Sets the preferred leader, which takes over as soon as it can."""
+        if self._priorities.keys() != {leader}:
+            self._priorities.clear()
+            self._priorities[leader] = 1

@@ -1,0 +1,416 @@
+"""One node of a store: its Raft groups, its copy of the map and its router.
+
+Time, disk and links are injected, so that it runs in a process and in the simulator.
+"""
+
+from collections.abc import Callable
+from functools import partial
+from random import Random
+from typing import NamedTuple
+
+import msgspec
+
+from faultlab.contract.member import RaftConfig
+from faultlab.contract.sharding import ShardsConfig
+from faultlab.runtime.clock import Clock
+from faultlab.runtime.disk import DiskQueue
+from faultlab.runtime.errors import ProtocolError
+from faultlab.runtime.host import Peers, Timer
+from faultlab.runtime.peers.frames import FIRST_CHANNEL
+from faultlab.runtime.resp.encoder import Result
+from faultlab.runtime.resp.handler import Kind, Slot
+from faultlab.systems.raft.core.config import CoreConfig
+from faultlab.systems.raft.core.configuration import Configuration, name_of
+from faultlab.systems.raft.kv.store import KeyValueStore
+from faultlab.systems.raft.node.raft_node import RAFT_CHANNEL
+from faultlab.systems.sharding.cutover_pause import CutoverPause
+from faultlab.systems.sharding.directory.rebalancer import Rebalancer
+from faultlab.systems.sharding.events import EventEmitter, GroupWatch, directory_watch, emit_handover
+
+from .directory.controller import MAP_KEY, Controller
+from .directory.loads import Loads, decode_sample, encode_sample
+from .directory.maps import MAP_CHANNEL, Maps
+from .groups.ledger import Founding
+from .groups.links import ADDRESSED, CONTROL, GROUPS_CHANNEL, GroupLinks, read_addressed, read_parts
+from .groups.member import GroupMember, Shared
+from .groups.shared_log import SharedLog
+from .mitigator.meter import Meter
+from .mitigator.mitigator import Mitigator
+from .placement.intervals import Intervals
+from .placement.partition import space_of
+from .placement.shard_map import DIRECTORY, GroupId, ShardMap
+from .replacement.rejoin import Rejoin
+from .router.hot_keys.dispatch import HotKeyDispatcher
+from .router.router import PATIENCE_S, Router
+from .service import Service
+from .settings import group_settings
+from .store.mover import Channels, Mover, Pace
+from .store.ownership import key_filter
+from .store.rules import rule_named
+from .store.shard_store import FIRST_LOG_VERSION, ShardStore
+from .versions import NODE_VERSION, version_problem
+
+LOAD_CHANNEL = FIRST_CHANNEL + 4
+TICKS_PER_HEARTBEAT = 5
+_GRACE_S = PATIENCE_S + 1.0
+"""How long a group is kept after the map has dropped it."""
+_TICKS_PER_POLL = 10
+"""The poll interval for state that triggers no events."""
+
+
+class NodeHost(NamedTuple):
+    """The environment that a process or the simulator provides to a node."""
+
+    log: SharedLog
+    timer: Timer
+    clock: Clock
+    disk: DiskQueue
+    peers: Peers
+    rng: Random
+    cpu_s: Callable[[], float] = lambda: 0.0
+    """Returns the CPU time of the process, in seconds."""
+    core_settings: Callable[[CoreConfig], CoreConfig] = lambda config: config
+    group_settings: Callable[[RaftConfig], RaftConfig] = lambda config: config
+    """This hook and the next let the simulator use other sizes than a real process."""
+    pace: Pace = Pace()
+    version_of: Callable[[str], int | None] = lambda _node: NODE_VERSION
+    """Returns the version that a node has announced (versions.py)."""
+    on_superseded: Callable[[], None] = lambda: None
+    """Called when the map says that another disk has replaced this node's."""
+
+
+class _Callback:
+    """A slot that calls back."""
+
+    __slots__ = ("_call",)
+
+    def __init__(self, call: Callable[[Result], None]) -> None:
+        self._call = call
+
+    def resolve(self, result: Result, member: str | None, term: int | None) -> None:
+        """Passes the result to the callback."""
+        del member, term
+        self._call(result)
+
+
+class ShardNode:
+    """Handles peer messages, ticks and client requests; all output goes through its host."""
+
+    def __init__(
+        self,
+        config: ShardsConfig,
+        name: str,
+        under: NodeHost,
+        emitter: EventEmitter,
+        on_broken: Callable[[BaseException], None],
+    ) -> None:
+        """Raises StorageError, or BadState, for a disk that does not hold what it must."""
+        self._config, self._name, self._under, self._emitter = config, name, under, emitter
+        self._space = space_of(config.partitioning)
+        self._rule = rule_named(config.break_rule)
+        self._tick_s = config.heartbeat_interval_ms / 1000 / TICKS_PER_HEARTBEAT
+        self.groups: dict[GroupId, GroupMember] = {}
+        self._movers: dict[GroupId, Mover] = {}
+        self.maps = Maps(under.peers.links, config.directory, self._follow)
+        self._shared = Shared(
+            name,
+            under.log,
+            GroupLinks(under.peers, under.timer),
+            under.timer,
+            under.clock,
+            under.disk,
+            under.rng,
+            under.group_settings(group_settings(config)),
+            on_broken,
+            under.core_settings,
+        )
+        self.meter = Meter(name, now_s=under.timer.time(), chance=under.rng)
+        self.service = Service(name, self.maps, under.timer, self.meter)
+        self.router = Router(
+            name,
+            self.groups,
+            self.maps,
+            under.peers.links,
+            under.timer,
+            under.clock.monotonic_ns(),
+            self.service.serve,
+        )
+        self.controller = Controller(config, self.maps, self.ask, emitter)
+        self.loads = Loads()
+        """The load of all nodes, kept by the directory's leader."""
+        self.rebalancer = Rebalancer(
+            self.controller,
+            self.loads,
+            emitter,
+            lambda settings, readers: Mitigator(settings, readers=readers),
+        )
+        self.rejoin = Rejoin(
+            self._shared, self.groups, self.maps, self.controller, self.loads, emitter, under.version_of
+        )
+        self._ticks = 0
+        self._stopped = False
+        under.peers.update_peers(
+            {
+                node.address.name: (node.address.host, node.address.peer_port)
+                for node in config.settings.nodes
+                if node.address.name != name
+            }
+        )
+        if name in config.directory and DIRECTORY not in under.log.groups and self.rejoin.admitted:
+            under.log.found(DIRECTORY, Founding(0, Configuration(tuple(config.directory))))
+        for group in list(under.log.groups):
+            self._run_group(group)
+
+    def now_s(self) -> float:
+        """On the clock by which loads are kept."""
+        return self._under.timer.time()
+
+    @property
+    def leads_directory(self) -> bool:
+        """Whether this node directs the store."""
+        directory = self.groups.get(DIRECTORY)
+        return directory is not None and directory.leads
+
+    def submit(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> None:
+        """A client's command on one key, or on keys of one shard."""
+        self.router.submit(kind, command, key, slot)
+
+    def ask(self, group: GroupId, kind: Kind, command: bytes, reply: Callable[[Result], None]) -> None:
+        """A command of the store itself for one of its groups."""
+        self.router.ask(group, kind, command, _Callback(reply))
+
+    # Inputs from peers and timers; matches Node in sim/hardware/machine.py.
+
+    def received(self, peer: str, channel: int, payload: bytes) -> None:
+        """A frame from `peer`; raises ProtocolError."""
+        if channel == GROUPS_CHANNEL:
+            for group, data in read_parts(payload):
+                self._deliver(peer, group, data)
+        elif channel == MAP_CHANNEL:
+            self.maps.received(peer, payload)
+        elif channel == LOAD_CHANNEL:
+            self._receive_load(peer, payload)
+        else:
+            self.router.received(peer, channel, payload)
+
+    def _deliver(self, peer: str, group: GroupId, data: bytes) -> None:
+        sender, to = peer, self._name
+        if group == CONTROL:
+            self.rejoin.received(peer, data)
+        elif group == ADDRESSED:
+            group, sender, to, data = read_addressed(data)
+            if name_of(sender) != peer:
+                raise ProtocolError(f"a message of {sender!r} on the connection of {peer!r}")
+        member = self.groups.get(group)
+        # Messages for the id of a lost disk are dropped.
+        if member is not None and member.node.member_id == to:
+            member.node.received(sender, RAFT_CHANNEL, data)
+
+    def disconnected(self, peer: str) -> None:
+        """The link to `peer` is down, and what was sent last may be lost."""
+        self.router.lost(peer)
+
+    def process_ended(self, peer: str) -> None:
+        """The process of `peer` is gone, most likely."""
+        for member in list(self.groups.values()):
+            leader = member.node.core.leader
+            if leader is not None and name_of(leader) == peer:
+                member.node.process_ended(leader)
+
+    def learned(self, peer: str, uuid: str) -> None:
+        """`peer` was met with this data: to be remembered."""
+        self.rejoin.remember(peer, uuid)
+
+    def ticks(self, count: int) -> None:
+        """Time has passed."""
+        if self._stopped:
+            return
+        for group, member in list(self.groups.items()):
+            member.node.ticks(count)
+            mover = self._movers.get(group)
+            if mover is not None:
+                if member.leads:
+                    mover.advance(member.node.core.term)
+                else:
+                    mover.stop()
+        if self.service.pauses:
+            self._tick_pauses()
+        self._poll_directory()
+        self._ticks += count
+        if self._ticks >= _TICKS_PER_POLL:
+            self._ticks = 0
+            self.router.expire()
+            self._report_load()
+            self.rejoin.advance()
+            self.maps.ask_around([self._under.rng.choice([*self._under.peers.links, self._name])])
+
+    def stop(self) -> None:
+        """Answers all pending requests with their known outcome."""
+        self._stopped = True
+        self.router.stop()  # first: what is refused from now on is not tried again
+        # Cleared first, or requests that are retried at once would wait again.
+        pauses, self.service.pauses = self.service.pauses, {}
+        for pause in pauses.values():
+            pause.over()
+        for member in self.groups.values():
+            member.node.stop()
+
+    def enable_hot_key_rules(self) -> None:
+        """Routes client requests for cached, scattered and sub-sharded keys by the rules of the map."""
+        self.router.rule_handler = HotKeyDispatcher(
+            self.router, self.maps, self._under.timer, self.service
+        ).take
+
+    def _tick_pauses(self) -> None:
+        for group, pause in list(self.service.pauses.items()):
+            member = self.groups.get(group)
+            if member is None or not member.leads or not _is_closed(member.store):
+                del self.service.pauses[group]
+                pause.over()
+            else:
+                pause.tick()
+
+    # The map.
+
+    def _poll_directory(self) -> None:
+        """Reads the map from the directory's log, if this node is a member."""
+        directory = self.groups.get(DIRECTORY)
+        if directory is None:
+            return
+        encoded = directory.store.value(MAP_KEY)
+        if encoded is not None:
+            self.maps.take(encoded, spread=directory.leads)
+        if not directory.leads:
+            self.controller.stop()
+            self.rebalancer.stop()
+            return
+        self.controller.advance()
+        current = self.maps.current
+        if current is not None and self.controller.is_free:
+            self.rebalancer.advance(self._under.timer.time(), current)
+
+    def _follow(self, new: ShardMap) -> None:
+        """The map has changed: who the others are, and which groups this node is a member of."""
+        self._under.peers.update_peers(
+            {
+                name: (node.address.host, node.address.peer_port)
+                for name, node in new.nodes.items()
+                if name != self._name
+            }
+        )
+        if not self.rejoin.admitted:
+            if self.rejoin.superseded:
+                self._under.on_superseded()
+            return
+        wanted = new.groups_of(self._name)
+        if self._name in self._config.directory:
+            wanted[DIRECTORY] = self._config.directory
+        for group, founding in self._under.log.groups.items():
+            if group not in wanted and group != DIRECTORY and founding.version < new.version:
+                # Writes that are under way are refused by its log, definitely: let them come to that.
+                self._under.timer.call_later(_GRACE_S, self._end_group, group)
+        for group, members in wanted.items():
+            if group not in self.groups and new.version >= self._under.log.version:
+                self._under.log.found(group, self.rejoin.founding(new, group, members))
+                self._run_group(group)
+                if members[0] == self._name and self.groups[group].votes:
+                    self.groups[group].node.core.hurry()
+        if self.leads_directory:
+            self.controller.emit_changes(new)
+        for shard, where in new.shards.items():
+            member = self.groups.get(where.group)
+            if member is not None:
+                member.prefer(where.nodes[0])
+                member.shard = shard
+
+    def _report_load(self) -> None:
+        """Sends this node's load sample to the directory's leader."""
+        now_s = self._under.timer.time()
+        led = {m.shard: len(m.store) for m in self.groups.values() if m.leads and m.shard is not None}
+        sample = self.meter.sample(now_s, led, self._under.cpu_s())
+        if self.leads_directory:
+            self.loads.take(now_s, sample)
+            return
+        leader = self.router.leader_of(DIRECTORY)
+        for name in self._config.directory if leader is None else (leader,):
+            link = self._under.peers.links.get(name)
+            if link is not None:
+                link.send_bulk(LOAD_CHANNEL, encode_sample(sample))
+
+    def _receive_load(self, peer: str, payload: bytes) -> None:
+        try:
+            sample = decode_sample(payload)
+        except msgspec.MsgspecError as error:
+            raise ProtocolError(f"invalid load sample: {error}") from error
+        if sample.node != peer:
+            raise ProtocolError(f"the load of {sample.node!r} from {peer!r}")
+        self.loads.take(self._under.timer.time(), sample)
+
+    def _run_group(self, group: GroupId) -> None:
+        if group == DIRECTORY:
+            watch = directory_watch(self._emitter, self._tick_s)
+            state = KeyValueStore()
+            state.log_version = FIRST_LOG_VERSION
+            self.groups[group] = GroupMember(group, self._shared, state, watch)
+            return
+        store = ShardStore(
+            self._space, partial(self._owns, group), rule=self._rule, knows=lambda: self.maps.version
+        )
+        member = GroupMember(group, self._shared, store, GroupWatch(self._emitter, self._tick_s, group))
+        self.groups[group] = member
+        channels = Channels(
+            lambda command, reply: self.ask(group, Kind.WRITE, command, reply),
+            lambda other, command, reply: self.ask(other, Kind.WRITE, command, reply),
+            self._chunk_problem,
+            lambda move, why: self._emitter.emit(
+                "MoveBlocked", f"cannot finish move {move}: {why}", index=move
+            ),
+        )
+        self._movers[group] = Mover(
+            group,
+            store,
+            channels,
+            self._under.timer.time,
+            self._under.pace,
+            partial(self._pause_at, group),
+            self._rule,
+        )
+
+    def _chunk_problem(self, group: GroupId) -> str | None:
+        nodes = self.maps.members_of(group)
+        return version_problem(nodes, self._under.version_of) if nodes else "this node's map is out of date"
+
+    def _owns(self, group: GroupId, move: int, places: Intervals, owned: bool) -> None:
+        """Handles a change of a group's ownership; only its leader emits the event."""
+        pause = self.service.pauses.pop(group, None) if owned else None
+        if pause is not None:
+            pause.over()
+        member = self.groups.get(group)
+        if member is not None and member.leads:
+            if not owned:
+                self._pause_at(group, places, None)
+            shard = self.maps.shard_of_group(group)
+            emit_handover(self._emitter, move, group, shard, places, owned=owned)
+
+    def _pause_at(self, group: GroupId, places: Intervals, target: GroupId | None) -> None:
+        """Pauses requests for places that a group led here hands over; with `target`, redirects them."""
+        pause = self.service.pauses.get(group)
+        if pause is None or (target is None and pause.passed):
+            pause = self.service.pauses[group] = CutoverPause(key_filter(self._space, places))
+        if target is not None:
+            pause.gone(target)
+
+    def _end_group(self, group: GroupId) -> None:
+        if self._stopped or group not in self._under.log.groups:
+            return
+        member = self.groups.pop(group, None)
+        self._movers.pop(group, None)
+        if member is not None:
+            member.node.stop()
+        self._under.log.end(group, self.maps.version)
+
+
+def _is_closed(store: KeyValueStore) -> bool:
+    """Whether places of the group are served by nobody."""
+    giving = store.ownership.giving if isinstance(store, ShardStore) else None
+    return giving is not None and giving.closed

@@ -1,0 +1,167 @@
+"""One node's part in replacements: as the replacement, as the directory's leader, as a group's leader."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+import msgspec
+
+from faultlab.contract.facts.sharding import Replacement
+from faultlab.runtime.errors import ProtocolError
+from faultlab.systems.raft.core.configuration import Configuration
+from faultlab.systems.sharding.events import EventEmitter
+
+from ..directory.controller import Controller
+from ..directory.loads import STALE_S, Loads
+from ..directory.maps import Maps
+from ..groups.ledger import Founding
+from ..groups.links import CONTROL
+from ..groups.member import GroupMember, Shared
+from ..placement.shard_map import DIRECTORY, GroupId, ShardMap
+from ..versions import version_problem
+from .admission import admission_problem, admit
+from .disks import is_replacement
+from .repair import repair
+
+
+class _Request(msgspec.Struct, tag="request"):
+    """A replacement asks to be admitted."""
+
+    disk: str
+    map_version: int
+
+
+class _Postponed(msgspec.Struct, tag="postponed"):
+    """Why it is not admitted yet."""
+
+    reason: str
+
+
+class _KnownDisks(msgspec.Struct, tag="disks"):
+    """Lets a node recognise the empty disk of a peer that it has never met itself."""
+
+    disks: dict[str, str]
+
+
+_decode = msgspec.msgpack.Decoder(_Request | _Postponed | _KnownDisks).decode
+
+
+@dataclass
+class Rejoin:
+    """Keeps nothing that has to survive a restart."""
+
+    shared: Shared
+    groups: Mapping[GroupId, GroupMember]
+    maps: Maps
+    controller: Controller
+    loads: Loads
+    emitter: EventEmitter
+    version_of: Callable[[str], int | None]
+    _postponed: str | None = None
+    _requested_s: dict[str, float] = field(default_factory=dict)
+    """When each waiting replacement asked last."""
+
+    @property
+    def admitted(self) -> bool:
+        """Whether the map has this disk as the node's. Only then may the node join groups."""
+        current, disk = self.maps.current, self.shared.log.uuid
+        replacement = None if current is None else current.replaced.get(self.shared.node)
+        return not is_replacement(disk) if replacement is None else replacement.disk == disk
+
+    @property
+    def superseded(self) -> bool:
+        """Whether another disk has replaced this one."""
+        if self.admitted:
+            return False
+        return not is_replacement(self.shared.log.uuid) or 0 < self._admitted_by() <= self.maps.version
+
+    def founding(self, current: ShardMap, group: GroupId, nodes: tuple[str, ...]) -> Founding:
+        """How this node, once admitted, begins its membership of a group."""
+        replacement = current.replaced.get(self.shared.node)
+        if replacement is not None and group <= replacement.last_group:
+            return Founding(replacement.version, Configuration())
+        return Founding(current.version, Configuration(nodes))
+
+    def waiting_for(self) -> str | None:
+        """Why this node is not a full member yet; None if it is."""
+        if not self.admitted:
+            nodes = ", ".join(self.maps.members_of(DIRECTORY))
+            reason = self._postponed or f"no answer from the directory, which needs a majority of {nodes}"
+            return f"it has lost its disk and waits to be admitted again: {reason}"
+        learning = sum(not member.votes for member in self.groups.values())
+        if learning:
+            return f"it has lost its disk and is catching up in {learning} of {len(self.groups)} Raft groups"
+        return None
+
+    def advance(self) -> None:
+        """Advances the rejoin procedure; call it a few times a second."""
+        current = self.maps.current
+        if not self.admitted and not self._admitted_by():
+            for name in self.maps.members_of(DIRECTORY):
+                self._send(name, _Request(self.shared.log.uuid, self.maps.version))
+        if current is None or not current.replaced:
+            return
+        for group, member in self.groups.items():
+            if member.leads:
+                nodes = self.maps.members_of(group)
+                repair(member, {name: each for name, each in current.replaced.items() if name in nodes})
+
+    def remember(self, peer: str, uuid: str) -> None:
+        """Stores the first disk that a peer is known with."""
+        if peer != self.shared.node and peer not in self.shared.log.known_peers:
+            self.shared.log.add_peer(peer, uuid)
+
+    def share_known_disks(self, peer: str) -> None:
+        """Sends the known disks to a peer that has just connected."""
+        self._send(peer, _KnownDisks(self.shared.log.known_peers))
+
+    def received(self, peer: str, data: bytes) -> None:
+        """A control message; raises ProtocolError."""
+        try:
+            message = _decode(data)
+        except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
+            raise ProtocolError(f"malformed control message: {error}") from error
+        match message:
+            case _Request():
+                self._consider(peer, message)
+            case _Postponed(reason) if reason != self._postponed and not self.admitted:
+                self._postponed = reason
+                self.emitter.emit("ReplacementBlocked", f"has lost its disk and cannot rejoin yet: {reason}")
+            case _KnownDisks(disks):
+                for name, uuid in disks.items():
+                    self.remember(name, uuid)
+
+    def _admitted_by(self) -> int:
+        """A map version that had admitted this disk, as its log proves; 0 if there is none. After a restart
+        the node may see older maps first."""
+        log = self.shared.log
+        return max((log.version, *(founding.version for founding in log.groups.values())))
+
+    def _consider(self, node: str, request: _Request) -> None:
+        current, directory = self.maps.current, self.groups.get(DIRECTORY)
+        if current is None or directory is None or not directory.leads:
+            return
+        before = current.replaced.get(node)
+        # A delayed request of a disk that has been lost in turn must not retire its successor.
+        if before is not None and (before.disk == request.disk or request.map_version < before.version):
+            return
+        now_s = self._requested_s[node] = self.shared.timer.time()
+        absent = {name for name, at_s in self._requested_s.items() if now_s - at_s < STALE_S}
+        absent.update(*map(self.maps.unreachable, current.groups_of(node)))
+        problem = admission_problem(current, node, absent, self.loads.leaders(now_s))
+        if problem is None and not current.replaced:
+            problem = version_problem(current.nodes, self.version_of)
+        if problem is not None:
+            self._send(node, _Postponed(problem))
+            return
+
+        def changed(done: bool) -> None:
+            if done:
+                message = f"admits {node} with a new disk: it votes again once it has copied its shards"
+                self.emitter.emit(
+                    "NodeReplaced", message, index=current.version + 1, detail=node, facts=Replacement(node)
+                )
+
+        self.controller.change(admit(current, node, request.disk), changed)
+
+    def _send(self, peer: str, message: msgspec.Struct) -> None:
+        self.shared.links.outbox(peer).urgent += (CONTROL, msgspec.msgpack.encode(message))

@@ -1,0 +1,46 @@
+"""A group's leader swaps the id of a lost disk for that of its replacement (Ongaro's thesis, chapter 4)."""
+
+from collections.abc import Mapping
+from contextlib import suppress
+
+from faultlab.systems.raft.core.configuration import Configuration, NodeId, id_at, name_of
+from faultlab.systems.raft.core.quorum import majority
+from faultlab.systems.raft.core.raft import Raft
+from faultlab.systems.raft.errors import Busy
+from faultlab.systems.raft.storage.directories import age_of
+
+from ..groups.member import GroupMember
+from ..placement.shard_map import Replacement
+
+
+def repair(leader: GroupMember, replaced: Mapping[str, Replacement]) -> None:
+    """Proposes the next membership change, if one is due. `replaced`: of the group's nodes."""
+    core = leader.node.core
+    wanted = {name: each.version for name, each in replaced.items() if leader.group <= each.last_group}
+    if not wanted or core.configuration.joint or core.configuration_index > core.commit:
+        return
+    target = _next_configuration(core, leader.node.member_id, wanted)
+    if target is not None:
+        with suppress(Busy):  # during a leadership transfer; the next leader continues
+            core.propose_configuration(target)
+            leader.node.wake()
+
+
+def _next_configuration(core: Raft, leader: NodeId, wanted: Mapping[str, int]) -> Configuration | None:
+    current = core.configuration
+    # Only older ids: this leader's map may be behind its group's log.
+    lost = {member for member in current.members if age_of(member) < wanted.get(name_of(member), 0)}
+    if lost:
+        voters = tuple(voter for voter in current.voters if voter not in lost)
+        if len({leader, *core.following}.intersection(voters)) < majority(len(voters)):
+            return None
+        return Configuration(voters, (), tuple(each for each in current.learners if each not in lost))
+    missing = sorted(wanted.keys() - set(map(name_of, current.members)))
+    if missing:
+        added = (id_at(name, wanted[name]) for name in missing)
+        return Configuration(current.voters, (), (*current.learners, *added))
+    ready = core.learners_caught_up
+    if ready:
+        behind = tuple(each for each in current.learners if each not in ready)
+        return Configuration((*current.voters, *sorted(ready)), (), behind)
+    return None

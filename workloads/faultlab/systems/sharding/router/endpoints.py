@@ -1,0 +1,99 @@
+"""The two ports for clients: one for plain Redis clients, and one for clients of Redis Cluster.
+
+On the client port any node takes any request and forwards it. On the cluster port a node behaves as in Redis
+Cluster: every request for a shard that another node leads is answered with `-MOVED`, or with `-ASK` while a
+finished move is not in the map yet. Serving some of them would reorder a pipeline, because the client sends
+the redirected ones again afterwards. DBSIZE, KEYS and SCAN cover the shards that the node leads.
+"""
+
+from collections.abc import Callable, Mapping
+
+import msgspec
+
+from faultlab.runtime.resp.handler import CommandSpec, Kind, Slot
+from faultlab.systems.sharding.commands import COMMANDS, confine, prepare
+from faultlab.systems.sharding.router.cross_shard import CrossShardCommand
+from faultlab.systems.sharding.router.keys import first_key
+from faultlab.systems.sharding.router.scans.listing import SUM_UP
+from faultlab.systems.sharding.router.scatter_gather import ScatterGather
+
+Sections = dict[str, dict[str, object]]
+
+_decode = msgspec.msgpack.Decoder(list).decode
+
+
+class ClientEndpoint:
+    """Serves plain Redis clients, forwarding each request to its shard."""
+
+    commands: Mapping[str, CommandSpec] = {
+        name: msgspec.structs.replace(spec, may_overtake=spec.kind is Kind.WRITE)
+        for name, spec in COMMANDS.items()
+    }
+    """The router retries each request by itself during a move or an election, so writes can change order."""
+
+    def __init__(self, scatter_gather: ScatterGather, info: Callable[[], Sections]) -> None:
+        """`info()`: this node's INFO fields."""
+        self._scatter_gather = scatter_gather
+        self._topology = scatter_gather.topology
+        self._submit_alone = scatter_gather.router.submit
+        self._info = info
+
+    def prepare(self, spec: CommandSpec, args: list[bytes], user: str) -> bytes | str:
+        """Validates and encodes a command, or returns an error line."""
+        return prepare(spec, args, user)
+
+    def unwrap(self, spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[bytes]] | str:
+        """Returns the command unchanged: none wraps another here."""
+        return spec, args
+
+    def prepare_transaction(self, *_: object) -> bytes | str:
+        """Never called, because there are no transactions."""
+        raise NotImplementedError
+
+    def confine(self, command: bytes, prefixes: tuple[bytes, ...]) -> bytes:
+        """Restricts the keys in a command's reply to these prefixes."""
+        return confine(command, prefixes)
+
+    def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
+        """Routes a request to its shard, or to several."""
+        if type(command) is CrossShardCommand:
+            self._scatter_gather.submit(kind, command, slot)
+        else:
+            self._submit_alone(kind, command, first_key(command), slot)
+
+    def info(self) -> Sections:
+        """Returns this system's sections of INFO."""
+        return {**self._info(), "Cluster": {"cluster_enabled": int(self._topology.speaks_slots)}}
+
+
+class RedirectingEndpoint(ClientEndpoint):
+    """Serves Redis Cluster clients, redirecting them to the shard's leader."""
+
+    _replica_reads = False
+    """The client has sent READONLY. Otherwise a replica could answer a read ahead of a redirected write."""
+
+    def for_connection(self) -> "RedirectingEndpoint":
+        """Returns a new endpoint, because READONLY is set per connection."""
+        return RedirectingEndpoint(self._scatter_gather, self._info)
+
+    def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
+        """Serves a request here, or redirects the client."""
+        if not self._topology.speaks_slots:
+            key = None
+        elif type(command) is CrossShardCommand:
+            args = _decode(command)
+            op = args[0]
+            if op in SUM_UP:
+                self._scatter_gather.node_keys.submit(args, slot)
+                return
+            if op in (b"READONLY", b"READWRITE"):
+                self._replica_reads = op == b"READONLY"
+            key = args[1] if type(op) is int else None
+        else:
+            key = first_key(command)
+        reads = kind is Kind.READ and self._replica_reads
+        redirect = None if key is None else self._topology.elsewhere(key, reads=reads)
+        if redirect is None:
+            super().submit(kind, command, slot)
+        else:
+            slot.resolve(redirect, None, None)

@@ -1,0 +1,71 @@
+"""A request on its way to another node: its kind, the group that it is for, and the command."""
+
+import struct
+from typing import NamedTuple
+
+from faultlab.runtime.resp.handler import Kind
+from faultlab.systems.raft.kv.command_validation import is_read
+
+from ..placement.shard_map import GroupId
+from ..store.steps import FIRST_STEP, Step
+from .covering import COVERED, uncover
+from .rule_book import plain
+
+_HEAD = struct.Struct("<BH")
+_OWN = 4
+"""Added to the kind of what the store itself wants, and no client."""
+_ANYWHERE = 8
+"""Added to that of a read which a follower may answer as well."""
+_STEPS = frozenset(map(int, Step))
+
+
+class Envelope(NamedTuple):
+    """One request."""
+
+    kind: Kind
+    own: bool
+    """The store itself asks: for the sake of a move, or of the map."""
+    group: GroupId
+    command: bytes
+
+
+def wrap(kind: Kind, own: bool, group: GroupId, command: bytes, anywhere: bool = False) -> bytes:
+    """Encodes a request for forwarding."""
+    return _HEAD.pack(kind + _OWN * own + _ANYWHERE * anywhere, group) + command
+
+
+def unwrap(data: bytes) -> Envelope:
+    """Decodes the output of `wrap`; raises ValueError if the header is missing."""
+    if len(data) <= _HEAD.size + 1:
+        raise ValueError(f"{len(data)} bytes are not a request")
+    kind, group = _HEAD.unpack_from(data)
+    return Envelope(Kind(kind % _OWN), bool(kind & _OWN), group, data[_HEAD.size :])
+
+
+def is_for_readers(data: bytes) -> bool:
+    """Whether a follower may answer it as well."""
+    return bool(data[0] & _ANYWHERE)
+
+
+def kind_of(data: bytes) -> Kind:
+    """The kind of a request; raises ValueError for one that no node of this version makes.
+
+    Every member of the group applies what is proposed, so requests from peers are validated first.
+    """
+    kind, own, _, command = unwrap(data)
+    if command[0] == COVERED:
+        command = plain(command)
+        if len(command) < 2:
+            raise ValueError("a request without a command")
+    if command[0] == COVERED:
+        uncover(command)
+        if kind is not Kind.READ:
+            raise ValueError("a range read that is not marked as a read")
+        return kind
+    op = command[1]
+    if FIRST_STEP <= op < 128 and command[0] < 0xA0:
+        if op not in _STEPS or (kind is Kind.READ) != (op >= Step.ASK) or (not own and op <= Step.ASK):
+            raise ValueError(f"invalid move step {op}")
+    elif is_read(command) != (kind is Kind.READ):
+        raise ValueError("a request whose command does not match its declared kind")
+    return kind

@@ -1,0 +1,9 @@
+"""Deterministic simulation of a sharded store that moves ranges under faults."""
+
+from faultlab.sim.simulation import Simulation
+from faultlab.systems.sharding.store.rules import RULES
+
+from .case import ShardsCase, case_of, run_seed
+from .marks import MARKS
+
+SIMULATION = Simulation("shards", run_seed, case_of, ShardsCase, MARKS, RULES)

@@ -1,0 +1,167 @@
+"""The faults of a sharded store: the common ones, move requests, and faults triggered by a move's steps."""
+
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from random import Random
+from typing import Any, ClassVar
+
+import msgspec
+
+from faultlab.contract.sharding import MoveOrder
+from faultlab.runtime.resp.encoder import Result
+from faultlab.runtime.resp.handler import Kind
+from faultlab.sim.action import Action
+from faultlab.sim.faults import Faults, Undo, nothing
+from faultlab.sim.loop import MS
+from faultlab.systems.sharding.directory import changes
+from faultlab.systems.sharding.node import ShardNode
+from faultlab.systems.sharding.placement.shard_map import DIRECTORY, Move, ShardMap
+
+from .plan import AIMED
+from .world import ShardsWorld
+
+_ORDER_TRIES = 5
+_ORDER_REST_NS = 10 * MS
+_SLOWEST = 2.0
+"""The frame delay of a slowed node, in election timeouts."""
+
+
+class ShardsFaults(Faults):
+    """Injects a plan's faults into a sharded store."""
+
+    _world: ShardsWorld
+
+    def __init__(self, world: ShardsWorld, plan: Iterable[Action], keys: tuple[str, ...]) -> None:
+        """`keys`: those that clients use."""
+        super().__init__(world, plan)
+        self._keys = keys
+        self._wiped: set[str] = set()
+        self._armed: dict[int, Action] = {}
+        world.observer.on_step = self._stepped
+
+    def order(self, action: Action, _name: str) -> Undo | None:
+        """Sends an admin command to the directory's leader."""
+        return self._order(partial(self._wanted, action), _ORDER_TRIES)
+
+    def arm(self, action: Action, _name: str) -> Undo | None:
+        """Arms a fault that fires at a step of a move."""
+        self._armed[action.id] = action
+        return nothing
+
+    def wipe(self, action: Action, name: str) -> Undo | None:
+        """A node loses its disk, provided that every group keeps a majority."""
+        world = self._world
+        if world.options.replicas < 3 or world.config.directory == (name,) or world.observer.map is None:
+            return None
+        for other in self._wiped - {name}:
+            process = world.machines[other].process
+            if process is None or process.node.rejoin.waiting_for() is not None:
+                return None
+        undo = self.stop(action, name, power=True)
+        if undo is not None:
+            self._wiped.add(name)
+            world.wipe(name)
+        return undo
+
+    def _order(self, how: Callable[[ShardMap], ShardMap], tries: int) -> Undo | None:
+        leader = self._world.leader()
+        if leader is None or self.over:
+            return None
+        leader.enter(self._change, leader.node, how, tries)
+        return nothing
+
+    def _change(self, node: ShardNode, how: Callable[[ShardMap], ShardMap], tries: int) -> None:
+        current = node.maps.current
+        if current is None:
+            return
+        try:
+            new = how(current)
+        except changes.NotNow:
+            return
+        if not node.controller.change(new, lambda _: None) and tries:
+            self._world.loop.after(_ORDER_REST_NS, self._order, how, tries - 1)
+
+    def _wanted(self, action: Action, current: ShardMap) -> ShardMap:
+        """Resolves an action against this shard map; raises NotNow."""
+        rng, shards = Random(action.pick), sorted(current.shards)
+        shard = rng.choice(shards)
+        match action.detail:
+            case "move":
+                nodes = rng.sample(self._world.options.names, len(current.shards[shard].nodes))
+                order = MoveOrder(do="move", shard=shard, to=tuple(nodes))
+            case "split":
+                at = rng.choice(self._keys)
+                order = MoveOrder(do="split", shard=current.finder()(at.encode()), at=at)
+            case "merge":
+                order = MoveOrder(do="merge", shard=shard, into=rng.choice(shards))
+            case _:
+                order = MoveOrder(do="cancel", move=rng.choice([move.id for move in current.moves] or [0]))
+        return changes.ordered(current, order)
+
+    def _stepped(self, when: str, move: Move, node: str) -> None:
+        """A move has reached a step: faults that wait for it fire after the current event."""
+        for action in list(self._armed.values()):
+            if action.detail == when:
+                del self._armed[action.id]
+                self._world.loop.after(action.pick, self._strike, action, move, node)
+
+    def _strike(self, action: Action, move: Move, node: str) -> None:
+        if self.over:
+            return
+        if action.kind == "cancelAt":
+            self._order(lambda current: changes.cancel(current, move.id), _ORDER_TRIES)
+            return
+        if action.kind == "lateAt":
+            self._come_late(move)
+            return
+        groups = {"source": move.source_group, "target": move.target_group, "directory": DIRECTORY}
+        leader = self._world.leader_of(groups[action.target])
+        name = node if leader is None else leader.machine.name
+        undo = _STRIKES[action.kind](self, action, name)
+        if undo is None:
+            return
+        self._world.recorder.note("action", name, number=action.id, text=f"strikes: {action.describe()}")
+        self._world.marks.reach(f"{action.target} lost at {action.detail.partition(' ')[2]}")
+        self.active[action.id] = undo
+        self._world.loop.after(int(action.amount * MS), self._undo, action.id)
+
+    def _come_late(self, move: Move) -> None:
+        """Delivers a move's first chunk late, as if from a former leader or a failed attempt."""
+        leader, part = self._world.leader_of(move.target_group), self._world.observer.parts.get(move.id)
+        if leader is not None and part is not None:
+            leader.enter(leader.node.ask, move.target_group, Kind.WRITE, part, _ignore_reply)
+
+    def _cut_off(self, _action: Action, name: str) -> Undo | None:
+        network, others = self._world.network, [other for other in self._world.machines if other != name]
+        grudge = {name: others, **{other: [name] for other in others}}
+        network.cut(grudge)
+        return lambda: network.repair(grudge)
+
+    def _slow_down(self, action: Action, name: str) -> Undo | None:
+        """Long enough for a new leader to be elected before the messages arrive."""
+        options = self._world.options
+        slower = _SLOWEST * options.election_ms * MS / options.network.delay_ns
+        return self.slow(msgspec.structs.replace(action, amount=slower), name)
+
+    def _power_off(self, action: Action, name: str) -> Undo | None:
+        return self.stop(action, name, power=True)
+
+    kinds: ClassVar[Mapping[str, Callable[[Any, Action, str], Undo | None]]] = {
+        **Faults.kinds,
+        "order": order,
+        "wipe": wipe,
+        **dict.fromkeys(AIMED, arm),
+    }
+
+
+def _ignore_reply(_: Result) -> None:
+    """Discards the reply to a late chunk."""
+
+
+_STRIKES: Mapping[str, Callable[[ShardsFaults, Action, str], Undo | None]] = {
+    "crashAt": Faults.crash,
+    "powerAt": ShardsFaults._power_off,
+    "pauseAt": Faults.pause,
+    "cutAt": ShardsFaults._cut_off,
+    "slowAt": ShardsFaults._slow_down,
+}

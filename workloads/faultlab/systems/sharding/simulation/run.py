@@ -1,0 +1,150 @@
+"""One seed, one run: chaos while places move, then calm, in which everything must come to an end.
+
+Then each place has one owner, the one that the map names; every node knows that map and has its groups and no
+other; and clients read every key once more, which shows what was lost or done twice.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+from faultlab.history.events import EventType
+from faultlab.runtime.resp.encoder import Result
+from faultlab.sim.action import Action
+from faultlab.sim.loop import MS
+from faultlab.sim.outcome import Outcome
+from faultlab.sim.runner import collect_garbage_afterwards, run_phases
+from faultlab.sim.streams import Streams
+from faultlab.sim.trace import Trace
+from faultlab.systems.raft.simulation.clients import ClientPool, Request
+from faultlab.systems.raft.simulation.run import check_linearizability
+from faultlab.systems.sharding.placement.shard_map import DIRECTORY
+
+from .faults import ShardsFaults
+from .options import Options
+from .world import ShardsWorld
+
+_FAMILIES = {"r": ("GET", ()), "c": ("GET", ()), "l": ("LRANGE", (b"0", b"-1"))}
+_POLL_NS = 50 * MS
+
+
+class StoreClientPool(ClientPool):
+    """Clients that read every key at the end."""
+
+    unread: dict[str, None]
+
+    def next_request(self, client: int) -> Request | None:
+        """Returns a read of a key that is still unread, or else a normal request."""
+        if not self.unread:
+            return super().next_request(client)
+        key = next(iter(self.unread))
+        self.unread[key] = self.unread.pop(key)  # the next one is another's
+        name, more = _FAMILIES[key[0]]
+        return Request(name, (key.encode(), *more), "get", key)
+
+    def record(
+        self, process: int, kind: EventType, request: Request, value: Any, error: str | None = None
+    ) -> None:
+        """Records the operation, and marks a key as read after a successful read."""
+        super().record(process, kind, request, value, error)
+        if kind == "ok" and request.f == "get":
+            self.unread.pop(request.key, None)
+
+    def check_answer(self, client: int, request: Request, result: Result) -> None:
+        """Checks a reply, including that no list has a value twice. These clients use no sessions."""
+        if request.name == "LRANGE" and isinstance(result, list) and len({*map(str, result)}) < len(result):
+            self._watcher.violated("", f"exactly once: the list {request.key} has a value twice: {result}")
+        super().check_answer(client, request, result)
+
+
+def simulate(
+    seed: int, options: Options, plan: Sequence[Action], rule: str | None = None, trace: Trace | None = None
+) -> Outcome:
+    """Runs one seed; `rule` is switched off in all nodes, `trace` is called with every event."""
+    with collect_garbage_afterwards():
+        return _run(seed, options, plan, rule, trace)
+
+
+def _run(
+    seed: int, options: Options, plan: Sequence[Action], rule: str | None, trace: Trace | None
+) -> Outcome:
+    streams = Streams(seed)
+    world = ShardsWorld(streams, options, rule, trace)
+    keys = tuple(f"{family}{number}" for family in _FAMILIES for number in range(options.clients.keys))
+    pool = StoreClientPool(
+        world.loop,
+        streams.clients,
+        options.clients,
+        options.network.delay_ns,
+        options.chaos_ns,
+        lambda: options.names,
+        world.submit,
+        world.recorder,
+        world,
+    )
+    pool.unread = {}
+    faults = ShardsFaults(world, plan, keys)
+
+    def start() -> None:
+        for name in options.names:
+            world.start(name)
+        world.loop.after(2 * options.election_ms * MS, pool.start)
+
+    return run_phases(
+        world,
+        start=start,
+        chaos_ns=options.chaos_ns,
+        after_chaos=(lambda: _calm(world, faults, pool, keys), lambda: check_linearizability(world, pool)),
+        violation=lambda: world.violation,
+        operations=lambda: pool.operations,
+    )
+
+
+def _calm(world: ShardsWorld, faults: ShardsFaults, pool: StoreClientPool, keys: Sequence[str]) -> None:
+    """Everything is well again."""
+    faults.end_all()
+    world.network.heal()
+    for name, machine in world.machines.items():
+        machine.held.clear()
+        machine.repair()
+        world.start(name)
+    world.recorder.note("phase", text="recovery")
+    pool.hurry(pool.left)
+    end_ns = world.loop.now + world.options.recovery_ns
+    missing: str | None = ""
+    while missing is not None and world.loop.now < end_ns and world.violation is None:
+        world.loop.run(world.loop.now + _POLL_NS)
+        missing = unsettled(world)
+    pool.unread = dict.fromkeys(keys)
+    pool.hurry(len(keys))
+    while missing is None and pool.unread and world.loop.now < end_ns and world.violation is None:
+        world.loop.run(world.loop.now + _POLL_NS)
+    if world.violation is None and (missing is not None or pool.unread):
+        missing = missing or f"no client could read {', '.join(pool.unread)}"
+        world.violated(
+            "", f"liveness: {world.options.recovery_ns / 1e9:.0f} s after the last fault {missing}"
+        )
+
+
+def unsettled(world: ShardsWorld) -> str | None:
+    """Describes the work that is still unfinished, or returns None."""
+    current = world.observer.map
+    if current is None:
+        return "there is no map"
+    if current.moves:
+        under_way = ", ".join(f"{move.kind} {move.id}" for move in current.moves)
+        return f"the map has {under_way} under way"
+    for process in world.processes():
+        name, node = process.machine.name, process.node
+        if node.maps.version != current.version:
+            return f"{name} has version {node.maps.version} of the map, and there is {current.version}"
+        if (waiting := node.rejoin.waiting_for()) is not None:
+            return f"{name} is not ready: {waiting}"
+        wanted = {*current.groups_of(name), *([DIRECTORY] if name in world.config.directory else [])}
+        if wanted != {*node.groups}:
+            return f"{name} has the groups {sorted(node.groups)}, and should have {sorted(wanted)}"
+    for shard, where in current.shards.items():
+        if world.observer.group(where.group).owned != current.places_of(shard):
+            return f"group {where.group} does not own what the map gives shard {shard}"
+        if world.leader_of(where.group) is None:
+            return f"group {where.group} has no leader"
+    return None

@@ -1,0 +1,110 @@
+"""Windows in a node: on what it has durable of each group, and on each entry that a member applies."""
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, cast
+
+from faultlab.contract.sharding import ShardsConfig
+from faultlab.runtime.clock import Clock
+from faultlab.runtime.resp.encoder import Result
+from faultlab.sim.trace import Recorder
+from faultlab.systems.raft.core.messages import Entry
+from faultlab.systems.raft.kv.store import KeyValueStore
+from faultlab.systems.raft.simulation.checks.instrumentation import WatchedStorage
+from faultlab.systems.raft.storage.store import Recovered
+from faultlab.systems.sharding.events import EventEmitter
+from faultlab.systems.sharding.groups.group_storage import GroupStorage
+from faultlab.systems.sharding.groups.ledger import Founding
+from faultlab.systems.sharding.groups.shared_log import SharedLog
+from faultlab.systems.sharding.node import NodeHost, ShardNode
+from faultlab.systems.sharding.placement.shard_map import GroupId
+
+from .observer import Observer
+
+
+class SimNode(ShardNode):
+    """The node, whose groups are watched."""
+
+    def __init__(
+        self,
+        config: ShardsConfig,
+        name: str,
+        under: NodeHost,
+        emitter: EventEmitter,
+        on_broken: Callable[[BaseException], None],
+        observer: Observer,
+    ) -> None:
+        self._observer = observer
+        super().__init__(config, name, under, emitter, on_broken)
+
+    def _run_group(self, group: GroupId) -> None:
+        super()._run_group(group)
+        node = self.groups[group].node
+        self._observer.runs_as(self._name, group, node.member_id, self._under.log.uuid)
+        node.store = cast("KeyValueStore", WatchedStore(node.store, self._name, group, self._observer))
+
+
+class WatchedStore:
+    """A member's state machine, as its host has it applied."""
+
+    def __init__(self, store: KeyValueStore, node: str, group: GroupId, observer: Observer) -> None:
+        self._store, self._node, self._group, self._observer = store, node, group, observer
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._store, name)
+
+    def apply(self, entry: Entry) -> Result:
+        """Applies an entry and reports it to the observer."""
+        result = self._store.apply(entry)
+        self._observer.applied(self._node, self._group, self._store, entry, result)
+        return result
+
+
+class WatchedLog:
+    """A node's log."""
+
+    def __init__(self, log: SharedLog, node: str, observer: Observer) -> None:
+        self._log, self._node, self._observer = log, node, observer
+        observer.back(node, list(log.groups))
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._log, name)
+
+    def found(self, group: GroupId, founding: Founding) -> None:
+        """Creates a group and reports it to the observer."""
+        self._observer.founded(self._node, group)
+        self._log.found(group, founding)
+
+    def open(self, group: GroupId) -> tuple[GroupStorage, Recovered]:
+        """Opens a group's storage with instrumentation."""
+        storage, recovered = self._log.open(group)
+        self._observer.opened(self._node, group, recovered)
+        return cast("GroupStorage", _GroupStorage(storage, self._node, group, self._observer)), recovered
+
+    def end(self, group: GroupId, version: int) -> None:
+        """Ends a group on this node and reports it to the observer."""
+        self._observer.left(self._node, group)
+        self._log.end(group, version)
+
+
+class _GroupStorage(WatchedStorage):
+    def __init__(self, storage: GroupStorage, node: str, group: GroupId, observer: Observer) -> None:
+        super().__init__(storage, partial(observer.synced, node, group))
+        self._written = partial(observer.written, node, group)
+
+    def add_entries(self, entries: list[Entry]) -> None:
+        super().add_entries(entries)
+        self._written(entries)
+
+
+class TraceEmitter(EventEmitter):
+    """Writes events to the trace."""
+
+    def __init__(self, node: str, clock: Clock, incarnation: str, recorder: Recorder) -> None:
+        super().__init__(node, clock, incarnation)
+        self._recorder = recorder
+
+    def emit(self, kind: str, message: str, *_: Any, **__: Any) -> None:
+        """Writes the event to the trace."""
+        del kind
+        self._recorder.note("told", self.node, text=f"{self.node} {message}")

@@ -1,0 +1,54 @@
+"""Encodes keys and values for transfer between stores."""
+
+from typing import Any
+
+from faultlab.systems.raft.kv.data.collection import Collection, size_of_item
+from faultlab.systems.raft.kv.data.keyspace import Keyspace, ListValue, Value
+from faultlab.systems.raft.kv.data.lists import size_of
+
+from .steps import Item
+
+
+def item_of(data: Keyspace, key: bytes) -> Item:
+    """The key as it is now."""
+    return key, _plain(data.get(key)), data.expires.get(key, 0)
+
+
+def bytes_of(item: Item) -> int:
+    """Returns the approximate size in bytes."""
+    key, plain, _ = item
+    if plain is None or isinstance(plain, bytes):
+        return len(key) + len(plain or b"")
+    return len(key) + sum(map(len, plain[1] if _is_collection(plain) else plain))
+
+
+def put_item(data: Keyspace, item: Item) -> None:
+    """Makes the key what it was there."""
+    key, plain, deadline_ms = item
+    if plain is None:
+        data.remove(key)
+        return
+    data.put(key, _value(plain, data.generation))
+    if deadline_ms:
+        data.expire_at(key, deadline_ms)
+
+
+def _plain(value: Value | None) -> Any:
+    if value is None or isinstance(value, bytes):
+        return value
+    if isinstance(value, ListValue):
+        return value.items
+    return [value.kind, value.items]
+
+
+def _value(plain: Any, generation: int) -> Value:
+    if isinstance(plain, bytes):
+        return plain
+    if _is_collection(plain):
+        kind, items = plain
+        return Collection(kind, items, sum(size_of_item(k, v) for k, v in items.items()), generation)
+    return ListValue(plain, size_of(plain), generation)
+
+
+def _is_collection(plain: Any) -> bool:
+    return len(plain) == 2 and isinstance(plain[1], dict)

@@ -1,0 +1,12 @@
+"""Finds a system's simulation, and imports it only then."""
+
+from importlib import import_module
+
+from faultlab.sim.simulation import Simulation
+from faultlab.systems import SIMULATED, package_of
+
+
+def simulation_of(system: str) -> Simulation:
+    """Returns the simulation of a system of the table `SIMULATED`."""
+    found: Simulation = import_module(f"{package_of(SIMULATED[system])}.simulation").SIMULATION
+    return found
