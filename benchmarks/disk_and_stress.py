@@ -23,7 +23,7 @@ from faultlab_chaos.contract.wire import DiskInjection, PodRef, StressInjection
 from faultlab_chaos.errors import ContainerNotFound
 from faultlab_chaos.injectors.disk.injector import DiskInjector
 from faultlab_chaos.injectors.stress.injector import StressInjector
-from faultlab_chaos.injectors.subject import PATIENCE_S, measured
+from faultlab_chaos.injectors.subject import TIMEOUT_S, measured
 from faultlab_chaos.tracing.processes import CpuMeter, started_ticks
 from faultlab_cli.outputs import file_argument
 
@@ -130,8 +130,8 @@ def main() -> None:
     options = parser.parse_args()
     with (
         running() as target,
-        closing(DiskInjector(Processes(()), PATIENCE_S)) as disk,
-        closing(StressInjector(Processes(()), PATIENCE_S)) as stress,
+        closing(DiskInjector(Processes(()), TIMEOUT_S)) as disk,
+        closing(StressInjector(Processes(()), TIMEOUT_S)) as stress,
     ):
         slow = DiskInjection("slow", LEASE_MS, target.pods, delay_ms=10)
         starved = StressInjection("cpu", LEASE_MS, target.pods, held_percent=50)

@@ -40,7 +40,7 @@ FAULTS: dict[str, tuple[str, Document]] = {
     ),
 }
 HOLD_S = 4.0
-PATIENCE_S = 30.0
+TIMEOUT_S = 30.0
 
 
 def manifests(name: str, pods: int) -> list[Document]:
@@ -101,7 +101,7 @@ class Bench:
 
     def await_time(self, path: str, field: str) -> Document:
         """Returns the fault's status once it has this time. Ends the program if it never does."""
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + TIMEOUT_S
         while field not in (status := self.kube.get(path).get("status", {})):
             if status.get("state") in ("Refused", "Failed") or time.monotonic() > deadline:
                 raise SystemExit(f"{path} has no {field}: {json.dumps(status.get('conditions'), indent=1)}")

@@ -30,7 +30,7 @@ from faultlab_cli.outputs import file_argument
 
 NAMESPACE: Final = "faultlab"
 NAME: Final = "watched"
-PATIENCE_S: Final = 120.0
+TIMEOUT_S: Final = 120.0
 PAUSE_S: Final = 3
 DRIVER: Final = Path(__file__).parents[1] / "tests/unit/operator/http/browser.py"
 WATCH: Final = """
@@ -118,7 +118,7 @@ class Elections:
 
     async def one_after(self, term: int) -> int:
         """The next term that has a leader known to all members."""
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while max(self.seen, default=0) <= term:
                 self._news.clear()
                 await self._news.wait()

@@ -2,7 +2,7 @@
 
 The same for each system: plain sockets, a request that is answered or given up after a tenth of a second
 (then on a new connection), a pause of 2 ms after a refusal. So what is measured is the cluster's gap and
-not a client's patience.
+not a client's timeout.
 """
 
 import asyncio

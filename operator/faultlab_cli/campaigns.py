@@ -16,7 +16,7 @@ from rich.text import Text
 from faultlab.sim.campaign import Tally, run_campaign
 from faultlab.sim.case import CASE_FILE, DIAGRAM_FILE, TRACE_FILE, Case, read_case, shrink_case, write_case
 from faultlab.sim.hosted.run import HostedCase
-from faultlab.sim.outcome import Outcome
+from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.simulation import Simulation
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.documents import Output, show
@@ -166,7 +166,9 @@ def _explain_failures(console: Console, campaign: Campaign, tally: Tally) -> Non
         console.print(f"{len(failed) - MAX_FAILURES} more seeds failed: {rest}")
 
 
-def _explain(console: Console, system: str, case: Case, outcome: Outcome, folder: Path, shrunk: bool) -> None:
+def _explain(
+    console: Console, system: str, case: Case, outcome: SimulationOutcome, folder: Path, shrunk: bool
+) -> None:
     """Prints the violation, shrinks the run and writes its files."""
     console.print(
         Text.assemble((f"Seed {case.seed} failed: ", "red"), outcome.violation or ""), soft_wrap=True

@@ -40,7 +40,7 @@ from faultlab_operator.systems import SYSTEMS
 
 log = logging.getLogger(__name__)
 
-API_PATIENCE_S: Final = 60.0
+API_TIMEOUT_S: Final = 60.0
 """How long the API server may be away at the start before the process gives up and is restarted."""
 
 REFILL_S: Final = 60.0
@@ -205,7 +205,7 @@ class Operator:
 
     async def _patiently(self, ask: Callable[[], Awaitable[None]]) -> None:
         """Asks the API server, waiting for one that is not there yet."""
-        deadline = self._clock.monotonic() + API_PATIENCE_S
+        deadline = self._clock.monotonic() + API_TIMEOUT_S
         while True:
             try:
                 await ask()

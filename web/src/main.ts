@@ -17,7 +17,7 @@ import { waysIn } from "./views/ways-in.ts";
 import { moment } from "./model/words.ts";
 
 /** For the older past to come. */
-const PATIENCE_MS = 5000;
+const TIMEOUT_MS = 5000;
 
 async function showTwo(runs: [string, string]): Promise<void> {
   const status = el("p", { class: "stream", role: "status" }, "Loading two runs");
@@ -132,7 +132,7 @@ class Page {
     this.#follow(ALL_S);
     // What was comes at once, and what happens now a tick at a time.
     const caughtUp = (now: number): boolean => this.#heardMs > began && now - this.#heardMs > TICK_MS / 2;
-    while (!caughtUp(performance.now()) && performance.now() < began + PATIENCE_MS) {
+    while (!caughtUp(performance.now()) && performance.now() < began + TIMEOUT_MS) {
       await new Promise((then) => setTimeout(then, 20));
     }
   }

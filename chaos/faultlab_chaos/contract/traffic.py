@@ -172,16 +172,16 @@ class Resolve(_Message, frozen=True):
     wait_ms: _Wait
 
 
-Outcome: TypeAlias = Literal["ok", "timeout", "reset", "unreachable", "nxdomain", "servfail", "refused"]
+ProbeOutcome: TypeAlias = Literal["ok", "timeout", "reset", "unreachable", "nxdomain", "servfail", "refused"]
 
 
 class Opened(_Message, frozen=True):
-    outcome: Outcome
+    outcome: ProbeOutcome
     took_ms: float
 
 
 class Outcomes(_Message, frozen=True):
-    outcomes: tuple[Outcome, ...]
+    outcomes: tuple[ProbeOutcome, ...]
     """In the order of the request."""
     addresses: tuple[str, ...] = ()
     """For queries: the IPv4 address that each resolved to, or an empty string."""

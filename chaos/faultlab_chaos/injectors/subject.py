@@ -18,7 +18,7 @@ NAME: Final = "trial".ljust(MAX_NAME_LENGTH, "-")
 """A name of maximum length, so that a check cannot pass only because its names are short."""
 POD: Final = PodRef(NAME, "trial", NAME)
 LEASE_MS: Final = MAX_LEASE_MS
-PATIENCE_S: Final = 15.0
+TIMEOUT_S: Final = 15.0
 """A check's result is kept for the agent's lifetime, so a busy moment must not fail it."""
 
 _PROGRAM: Final = """
@@ -101,7 +101,7 @@ def measured(injector: Injector[_InjectionT], injection: _InjectionT) -> Iterato
     try:
         _require(injector.apply(NAME, [injection]))
         yield
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + TIMEOUT_S
         while not all(state.applied for state in active_injections(injector)) and time.monotonic() < deadline:
             time.sleep(0.01)
         _require(active_injections(injector))

@@ -80,10 +80,10 @@ class _Target:
 class TracedInjector(Generic[InjectionT]):
     """See `Injector`. A subclass checks its requests and chooses the effect."""
 
-    def __init__(self, finder: ContainerFinder, patience_s: float | None = None) -> None:
-        """`patience_s` replaces the short timeouts that keep other faults' leases from running out."""
+    def __init__(self, finder: ContainerFinder, timeout_s: float | None = None) -> None:
+        """`timeout_s` replaces the short timeouts that keep other faults' leases from running out."""
         self._finder = finder
-        self._holder = Holder(patience_s)
+        self._holder = Holder(timeout_s)
         self._targets: dict[tuple[str, str, str], _Target] = {}
         """By owner, injection and pod name."""
 

@@ -68,15 +68,15 @@ class _Worker:
             if not self.gone:
                 self._input.write(json.dumps(request).encode() + b"\n")
 
-    def ask(self, patience_s: float, **request: object) -> str:
+    def ask(self, timeout_s: float, **request: object) -> str:
         """Returns why the request failed; empty if it did not."""
-        number, deadline = next(_numbers), time.monotonic() + patience_s
+        number, deadline = next(_numbers), time.monotonic() + timeout_s
         with self.lock:
             self.send(request=number, **request)
             while message := self._receive(deadline):
                 if message.get("answer") == number:
                     return str(message["error"])
-        what = "has ended" if self.gone else f"did not answer within {patience_s:g} s"
+        what = "has ended" if self.gone else f"did not answer within {timeout_s:g} s"
         return f"the container's tracer {what}"
 
     def read_reports(self) -> None:
@@ -84,12 +84,12 @@ class _Worker:
             while self._receive(0.0):
                 pass
 
-    def close(self, patience_s: float = 0.0) -> None:
+    def close(self, timeout_s: float = 0.0) -> None:
         """Kills the worker unless it exits in time; the container is no longer traced when this returns."""
         if not self.gone:
             self.gone = True
             with suppress(subprocess.TimeoutExpired):
-                self._process.wait(patience_s)
+                self._process.wait(timeout_s)
             self._process.kill()
             self._process.wait()
             self._input.close()
@@ -118,10 +118,10 @@ class _Worker:
 class Hold:
     """One effect in one container."""
 
-    def __init__(self, worker: _Worker, container: Container, patience_s: float) -> None:
+    def __init__(self, worker: _Worker, container: Container, timeout_s: float) -> None:
         self.container = container
         self._worker = worker
-        self._patience_s = patience_s
+        self._timeout_s = timeout_s
         self._name = next(_numbers)
         self._final: Report | None = None
 
@@ -140,7 +140,7 @@ class Hold:
         """Raises KernelRefused, and then nothing of it is left."""
         with self._worker.lock:
             self._worker.reports[self._name] = Report()
-            if error := self._worker.ask(self._patience_s, start=self._name, **request):
+            if error := self._worker.ask(self._timeout_s, start=self._name, **request):
                 self.end()
                 raise KernelRefused(error)
 
@@ -160,28 +160,28 @@ class Hold:
             raise KernelRefused(f"cannot map an executable page into process {process}: {error}")
 
     def _edit(self, **request: object) -> str:
-        self.renew(_momentary_lease_ms(self._patience_s))
-        return self._worker.ask(self._patience_s, **request)
+        self.renew(_momentary_lease_ms(self._timeout_s))
+        return self._worker.ask(self._timeout_s, **request)
 
     def end(self) -> None:
         """The effect is over when this returns, and `report` is final. A worker that hangs is killed."""
         worker = self._worker
         with worker.lock:
             if self._final is None:
-                failed = not self.ended and worker.ask(self._patience_s, end=self._name)
+                failed = not self.ended and worker.ask(self._timeout_s, end=self._name)
                 self._final = msgspec.structs.replace(worker.reports.pop(self._name), ended=True)
                 if failed:
                     worker.close()
                 elif all(report.ended for report in worker.reports.values()):
                     # It may be passing on a signal that came during a pause, which a kill would lose.
-                    worker.close(self._patience_s)
+                    worker.close(self._timeout_s)
 
 
 class Holder:
     """Starts effects. Not for two threads at once."""
 
-    def __init__(self, patience_s: float | None = None) -> None:
-        self._patience_s = patience_s or ANSWER_S
+    def __init__(self, timeout_s: float | None = None) -> None:
+        self._timeout_s = timeout_s or ANSWER_S
         self._spare: subprocess.Popen[bytes] | None = None
 
     def warm(self) -> None:
@@ -192,7 +192,7 @@ class Holder:
 
     def split(self) -> "Holder":
         """Returns a holder for another thread, which takes over the spare worker."""
-        other = Holder(self._patience_s)
+        other = Holder(self._timeout_s)
         other._spare, self._spare = self._spare, None
         other.warm()
         return other
@@ -236,14 +236,14 @@ class Holder:
         return self._begin(worker, container, request)
 
     def _begin(self, worker: _Worker, container: Container, request: Mapping[str, object]) -> Hold:
-        hold = Hold(worker, container, self._patience_s)
+        hold = Hold(worker, container, self._timeout_s)
         hold.begin(request)
         return hold
 
     @contextmanager
     def still(self, container: Container) -> Iterator[Hold]:
         """Pauses the container inside the block; its other effects go on. Raises KernelRefused."""
-        hold = self.hold(container, _momentary_lease_ms(self._patience_s))
+        hold = self.hold(container, _momentary_lease_ms(self._timeout_s))
         try:
             yield hold
         finally:
@@ -272,8 +272,8 @@ def stray_tracer(container: Container) -> str:
     return ""
 
 
-def _momentary_lease_ms(patience_s: float) -> int:
-    return max(MOMENT_MS, int(patience_s * 1000))
+def _momentary_lease_ms(timeout_s: float) -> int:
+    return max(MOMENT_MS, int(timeout_s * 1000))
 
 
 def _start() -> "subprocess.Popen[bytes]":

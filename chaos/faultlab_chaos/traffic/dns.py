@@ -5,7 +5,7 @@ import struct
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from faultlab_chaos.contract.traffic import Outcome
+from faultlab_chaos.contract.traffic import ProbeOutcome
 
 PORT: Final = 53
 TYPE_A: Final = 1
@@ -15,7 +15,7 @@ _RESPONSE: Final = 0x8000
 _RECURSION_DESIRED: Final = 0x0100
 _RECURSION_AVAILABLE: Final = 0x0080
 _MAX_LABEL_BYTES: Final = 63
-_CODES: Final[dict[Outcome, int]] = {"ok": 0, "servfail": 2, "nxdomain": 3}
+_CODES: Final[dict[ProbeOutcome, int]] = {"ok": 0, "servfail": 2, "nxdomain": 3}
 
 
 class Resolver(NamedTuple):
@@ -27,7 +27,7 @@ class Response(NamedTuple):
     id: bytes
     name: str
     type: int
-    outcome: Outcome
+    outcome: ProbeOutcome
     question_end: int
 
 
@@ -82,7 +82,7 @@ def first_address(message: bytes, response: Response) -> str:
     return ""
 
 
-def failed(message: bytes, response: Response, outcome: Outcome) -> bytes:
+def failed(message: bytes, response: Response, outcome: ProbeOutcome) -> bytes:
     """Returns a response to the same question with an error code and no records."""
     flags = _RESPONSE | _RECURSION_DESIRED | _RECURSION_AVAILABLE | _CODES[outcome]
     header = _HEADER.pack(int.from_bytes(response.id), flags, 1, 0, 0, 0)

@@ -17,7 +17,7 @@ from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import check_count
 from faultlab_chaos.agent.namespaces import host_namespaces
 from faultlab_chaos.contract import traffic
-from faultlab_chaos.contract.traffic import Outcome
+from faultlab_chaos.contract.traffic import ProbeOutcome
 from faultlab_chaos.contract.wire import PodRef
 from faultlab_chaos.errors import ChaosError, RequestRefused
 from faultlab_chaos.traffic import datagrams, dns, servers
@@ -137,13 +137,13 @@ class Traffic:
             self._discard(name)
         return traffic.Arrivals(received())
 
-    async def connect(self, request: traffic.Connect) -> traffic.Outcomes:
+    async def connect(self, request: traffic.Connect) -> traffic.ProbeOutcomes:
         attempts = (self._connect(each, request.wait_ms) for each in request.connections)
-        return traffic.Outcomes(tuple(await asyncio.gather(*attempts)))
+        return traffic.ProbeOutcomes(tuple(await asyncio.gather(*attempts)))
 
     async def handshake(self, request: traffic.Handshake) -> traffic.Opened:
         loop = asyncio.get_running_loop()
-        outcome: Outcome = "ok"
+        outcome: ProbeOutcome = "ok"
         with await self._inside(
             request.source, lambda: socket.socket(datagrams.family_of(request.address))
         ) as client:
@@ -176,9 +176,9 @@ class Traffic:
                 return traffic.Answered({})
         return traffic.Answered({port: owners[port] for port in answered})
 
-    async def resolve(self, request: traffic.Resolve) -> traffic.Outcomes:
+    async def resolve(self, request: traffic.Resolve) -> traffic.ProbeOutcomes:
         results = await asyncio.gather(*(self._resolve(each, request.wait_ms) for each in request.queries))
-        return traffic.Outcomes(tuple(each[0] for each in results), tuple(each[1] for each in results))
+        return traffic.ProbeOutcomes(tuple(each[0] for each in results), tuple(each[1] for each in results))
 
     def close(self) -> None:
         for name in list(self._receivers):
@@ -189,12 +189,12 @@ class Traffic:
         if receiver := self._receivers.pop(name, None):
             receiver.close()
 
-    async def _connect(self, connection: traffic.Connection, wait_ms: int) -> Outcome:
+    async def _connect(self, connection: traffic.Connection, wait_ms: int) -> ProbeOutcome:
         to = (connection.address, connection.port)
         message = connection.marking.ljust(traffic.MARKING_BYTES)
         return (await self._exchange(connection.source, socket.SOCK_STREAM, to, message, wait_ms))[0]
 
-    async def _resolve(self, query: traffic.Query, wait_ms: int) -> tuple[Outcome, str]:
+    async def _resolve(self, query: traffic.Query, wait_ms: int) -> tuple[ProbeOutcome, str]:
         resolver = await asyncio.to_thread(lambda: dns.resolver_of(self._container(query.pod).pid))
         if not resolver.servers:
             raise RequestRefused(f"pod {query.pod.name} has no name server in its /etc/resolv.conf")
@@ -213,7 +213,7 @@ class Traffic:
 
     async def _exchange(
         self, pod: PodRef, kind: socket.SocketKind, to: tuple[str, int], message: bytes, wait_ms: int
-    ) -> tuple[Outcome, bytes]:
+    ) -> tuple[ProbeOutcome, bytes]:
         """Sends a message from inside the pod, and waits for an answer or the end of the stream."""
         loop = asyncio.get_running_loop()
         with await self._inside(pod, lambda: socket.socket(datagrams.family_of(to[0]), kind)) as client:

@@ -1,6 +1,6 @@
 """The `helm test` program: checks the operator, each node's agent, and the CRDs.
 
-Prints a line a check and exits 1 if one fails. Waits up to PATIENCE_S seconds for what is still starting.
+Prints a line a check and exits 1 if one fails. Waits up to TIMEOUT_S seconds for what is still starting.
 """
 
 import json
@@ -15,7 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-PATIENCE_S = float(os.environ.get("PATIENCE_S", "60"))
+TIMEOUT_S = float(os.environ.get("TIMEOUT_S", "60"))
 NAMESPACE = os.environ["POD_NAMESPACE"]
 OPERATOR = os.environ.get("OPERATOR_URL", f"http://faultlab-pages.{NAMESPACE}.svc:8080")
 API = os.environ.get("API_URL", "https://kubernetes.default.svc")
@@ -81,7 +81,7 @@ def holds(check: Callable[[], str], deadline: float) -> bool:
 
 
 def main() -> int:
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + TIMEOUT_S
     checks: list[Callable[[], str]] = [operator_is_ready, agents_are_ready]
     checks += [partial(kind_answers, plural) for plural in os.environ["KINDS"].split(",")]
     results = [holds(check, deadline) for check in checks]

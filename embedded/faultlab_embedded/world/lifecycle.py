@@ -41,11 +41,11 @@ def down(home: Path, *, purge: bool = False) -> bool:
 
 def end(place: Home) -> None:
     """Sends SIGTERM, then SIGKILL, until the world is gone. Raises StopFailed."""
-    for number, patience_s in ((signal.SIGTERM, _TERM_S), (signal.SIGKILL, _KILL_S)):
+    for number, timeout_s in ((signal.SIGTERM, _TERM_S), (signal.SIGKILL, _KILL_S)):
         pid = place.supervisor_pid()
         if pid is not None and place.is_alive():
             with suppress(ProcessLookupError):
                 os.kill(pid, number)
-        if place.wait_dead(patience_s):
+        if place.wait_dead(timeout_s):
             return
     raise StopFailed(f"the world in {place.path} (supervisor {place.supervisor_pid()}) does not end")

@@ -9,7 +9,7 @@ from rich.table import Table
 from rich.text import Text
 
 from faultlab.course import play, texts
-from faultlab.course.documents import Opening, Outcome, SideBySide
+from faultlab.course.documents import LessonOutcome, Opening, SideBySide
 from faultlab.course.lesson import Lesson
 from faultlab.course.run import Run, Step, Value
 from faultlab_cli.learn.dialogue import Dialogue
@@ -100,7 +100,7 @@ def _origin(dialogue: Dialogue, opening: Opening, run: Run) -> None:
             )
 
 
-def _observation(dialogue: Dialogue, outcome: Outcome, run: Run) -> None:
+def _observation(dialogue: Dialogue, outcome: LessonOutcome, run: Run) -> None:
     dialogue.heading("4. What happened?")
     if outcome.question != "What happened?":
         dialogue.say(outcome.question)

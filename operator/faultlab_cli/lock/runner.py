@@ -12,7 +12,7 @@ from typing import Final
 from faultlab.locks import Busy, Hold, Locker, LockError, locker
 from faultlab.locks.lease_renewal import KeptHold
 from faultlab_cli.errors import CliError
-from faultlab_cli.lock.supervisor import FORWARDED, Abort, Outcome, Renewed, Signalled, supervise
+from faultlab_cli.lock.supervisor import FORWARDED, Abort, JobResult, Renewed, Signalled, supervise
 
 UNAVAILABLE: Final = 69
 """EX_UNAVAILABLE of sysexits.h: the backend cannot be used, or the command."""
@@ -70,7 +70,7 @@ def _run_job(
     environment: dict[str, str],
     lease_s: float,
     at_most_s: float,
-) -> Outcome:
+) -> JobResult:
     """Renews the lease until the command and everything that it started have ended."""
     grace_s = min(GRACE_S, lease_s / 5)
     # Threads and signal handlers share the writer without a mutex: a short message is one atomic write.
@@ -89,7 +89,7 @@ def _run_job(
         try:
             return supervise(command, environment, grace_s, reader)
         except OSError as error:
-            return Outcome(error=f"cannot supervise {command[0]}: {error.strerror}")
+            return JobResult(error=f"cannot supervise {command[0]}: {error.strerror}")
 
 
 @contextmanager

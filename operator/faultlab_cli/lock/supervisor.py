@@ -50,7 +50,7 @@ class Abort(NamedTuple):
     reason: str
 
 
-class Outcome(NamedTuple):
+class JobResult(NamedTuple):
     """The result of a job."""
 
     code: int = 0
@@ -63,7 +63,7 @@ class Outcome(NamedTuple):
 
 def supervise(
     command: Sequence[str], environment: Mapping[str, str], grace_s: float, messages: Connection
-) -> Outcome:
+) -> JobResult:
     """Runs the job to its end. `messages` brings Renewed, Signalled and Abort; its closing aborts the job.
 
     The job gets SIGTERM when it is aborted or has `grace_s` of its lease left, and SIGKILL within `grace_s`.
@@ -85,12 +85,12 @@ def supervise(
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         result_writer.close()
     with process, results, suppress(EOFError):
-        outcome: Outcome = results.recv()
+        outcome: JobResult = results.recv()
         return outcome
     while tree.has_children():
         tree.kill()
         time.sleep(POLL_S)
-    return Outcome(aborted="the process that supervised the command died")
+    return JobResult(aborted="the process that supervised the command died")
 
 
 def main() -> None:
@@ -112,15 +112,15 @@ class _Supervisor:
         self._aborted = ""
         self._forwarded: set[int] = set()
 
-    def run(self, command: Sequence[str], environment: Mapping[str, str]) -> Outcome:
+    def run(self, command: Sequence[str], environment: Mapping[str, str]) -> JobResult:
         if early := self._receive(0.0):
-            return Outcome(128 + early[0].number)
+            return JobResult(128 + early[0].number)
         if self._aborted:
-            return Outcome(aborted=self._aborted)
+            return JobResult(aborted=self._aborted)
         try:
             child = subprocess.Popen(command, env=environment, preexec_fn=_prepare if HAS_SUBREAPER else None)
         except OSError as error:
-            return Outcome(error=f"{command[0]}: {error.strerror}")
+            return JobResult(error=f"{command[0]}: {error.strerror}")
         if HAS_SUBREAPER:
             os.setsid()  # out of reach of Ctrl-Z, and of SIGKILL to the job's process group
         while self._job_runs(child) and child.returncode is None:
@@ -130,7 +130,7 @@ class _Supervisor:
                     child.send_signal(received.number)
         code = child.wait()
         self._await_orphans(child)
-        return Outcome(code if code >= 0 else 128 - code, self._aborted)
+        return JobResult(code if code >= 0 else 128 - code, self._aborted)
 
     def _await_orphans(self, child: "subprocess.Popen[bytes]") -> None:
         """A shell dies of a signal without passing it on. Its orphans get SIGTERM whatever the signal was,

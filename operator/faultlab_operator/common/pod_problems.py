@@ -17,9 +17,9 @@ LONGEST_DETAIL: Final = 600
 """Characters of a node's or a container's own message."""
 CRASHES: Final = 5
 """Kubelet's back-off spreads this many starts over more than a minute."""
-DEPENDENCY_PATIENCE: Final = timedelta(seconds=60)
+DEPENDENCY_TIMEOUT: Final = timedelta(seconds=60)
 """How long a pod may need to serve after it is Ready, as a database without a readiness probe does."""
-READY_PATIENCE: Final = timedelta(seconds=60)
+READY_TIMEOUT: Final = timedelta(seconds=60)
 """How long a running container may stay unready after a fault, beyond the delays of its probes."""
 
 _ROUNDING: Final = timedelta(seconds=1)
@@ -28,7 +28,7 @@ _STARTING: Final = ("ContainerCreating", "PodInitializing")
 _PULL_FAILED: Final = ("ErrImagePull", "ImagePullBackOff")
 _NO_SUCH_IMAGE: Final = (": not found", "manifest unknown", "repository does not exist", "has no registry")
 """Container runtimes give only text. Other failures to pull, such as a timeout, may pass."""
-_PATIENCE_S: Final = {
+_TIMEOUT_S: Final = {
     "InvalidImageName": 0,
     "ErrImageNeverPull": 0,
     "CreateContainerConfigError": 30,  # A controller may still create the Secret or the ConfigMap.
@@ -110,7 +110,7 @@ def hopeless(pods: Sequence[Pod], waiting_since: datetime, now: datetime) -> lis
         return lasting
     # A crash proves nothing while another pod may still come up, or if it was before the wait.
     settled = max(map(_settled_at, pods))
-    counts_from = max(waiting_since, settled + DEPENDENCY_PATIENCE)
+    counts_from = max(waiting_since, settled + DEPENDENCY_TIMEOUT)
     crashing = [each for each in problems if each and each.crashed_at and each.crashed_at >= counts_from]
     return crashing if len(crashing) == len(problems) else []
 
@@ -164,7 +164,7 @@ def unready_since(
                 state = "standby"
             else:
                 waited = now - max(healed, lost_at, parse_time(started))
-                state = "stuck" if waited >= READY_PATIENCE + _probe_delay(spec, status) else "starting"
+                state = "stuck" if waited >= READY_TIMEOUT + _probe_delay(spec, status) else "starting"
             found.append(Unready(pod["metadata"]["name"], name, state, exit_codes.get(name)))
     return tuple(found)
 
@@ -203,10 +203,10 @@ def _of_container(pod: Pod, container: Mapping[str, Any]) -> PodProblem | None:
         return _crash(pod, container, ended)  # Kubelet reports the back-off late, or not at all.
     if reason is None or reason in _STARTING:
         return None
-    patience_s = _PATIENCE_S.get(reason)
+    timeout_s = _TIMEOUT_S.get(reason)
     if reason in _PULL_FAILED and any(text in detail for text in _NO_SUCH_IMAGE):
-        patience_s = 0
-    lasts_from = None if patience_s is None else _created_at(pod) + timedelta(seconds=patience_s)
+        timeout_s = 0
+    lasts_from = None if timeout_s is None else _created_at(pod) + timedelta(seconds=timeout_s)
     return PodProblem(pod["metadata"]["name"], reason, _masked(pod, detail)[:LONGEST_DETAIL], lasts_from)
 
 

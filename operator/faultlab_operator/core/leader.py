@@ -79,8 +79,8 @@ class Election:
         """Seconds until this process may take or renew the lock; 0 if it may now."""
         if self._seen is None or self._seen.holder in ("", self.identity):
             return 0.0
-        patience = max(self._duration_s, min(self._seen.duration_s, LONGEST_S))
-        return max(0.0, self._seen_at + patience - now)
+        timeout_s = max(self._duration_s, min(self._seen.duration_s, LONGEST_S))
+        return max(0.0, self._seen_at + timeout_s - now)
 
     def claim(self, wall: str) -> Record:
         """The record to write when `pause` is 0; `wall` is the time that it is to show."""

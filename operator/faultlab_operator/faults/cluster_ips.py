@@ -146,7 +146,7 @@ def _partly_affected(status: FaultStatus, edges: Sources) -> list[str]:
     return [name for name, behind in by_name.items() if any(escapes(behind, client) for client in edges)]
 
 
-async def _handshake(agents: AgentClient, route: _Route, wait_ms: int) -> tuple[traffic.Outcome, float]:
+async def _handshake(agents: AgentClient, route: _Route, wait_ms: int) -> tuple[traffic.ProbeOutcome, float]:
     """Opens a connection and closes it, as a kubelet's tcpSocket probe does."""
     address = ways(route.client.addresses, route.service.addresses)[0]
     request = traffic.Handshake(route.client.ref, address, route.service.port or 0, wait_ms)

@@ -52,16 +52,16 @@ from faultlab_operator.scenario.world import (
     Progress,
 )
 
-WARM_UP_PATIENCE_S = 15.0
+WARM_UP_TIMEOUT_S = 15.0
 """How much longer a warm-up may last until the load reaches its minimum."""
 FAULT_SLACK_S = 15.0
 """Extra time after the last fault's end, for injecting and healing it."""
 APART_S = 0.5
 """The gap between faults may be this much shorter than planned: the time to inject and verify one."""
 HEAL_TIMEOUT_S = 20.0
-RECOVERY_PATIENCE_S = 360.0
+RECOVERY_TIMEOUT_S = 360.0
 """Kubelet delays the restart of a container that was killed often by up to five minutes."""
-CHANGE_PATIENCE_S = 60.0
+CHANGE_TIMEOUT_S = 60.0
 """How long a system may take to reach its spec after the last change."""
 FINAL_READ_TIMEOUT_S = 45.0
 SCANNED_PER_S = 50_000
@@ -207,7 +207,7 @@ def _healthy(context: _Context) -> Step:
 
 def _warm_up(context: _Context) -> Step:
     """The load's first `duration`, and longer while it is below the minimum or the machine is behind with it,
-    within WARM_UP_PATIENCE_S. A machine that does not manage the load is offered less.
+    within WARM_UP_TIMEOUT_S. A machine that does not manage the load is offered less.
 
     Whether it was fast enough in the end is judged from the history.
     """
@@ -226,7 +226,7 @@ def _warm_up(context: _Context) -> Step:
     # The status is some hundred milliseconds old; waiting that much longer does no harm.
     left_s = (spec.warm_up.duration.ms - warmed_ms) / 1000
     # Counted from the first answer: a slow start must not use up the time for finding a rate.
-    patient = -left_s < WARM_UP_PATIENCE_S
+    patient = -left_s < WARM_UP_TIMEOUT_S
     too_slow = status.window.ok < spec.warm_up.minimum_operations_per_second
     lower = None
     if not seen.load.of_requests:
@@ -291,7 +291,7 @@ def _fault(context: _Context) -> Step:
     # A changed system is also unready under the nemesis's faults.
     if all_over and (not unchanged or len(context.seen.faults) > len(scripted)):
         return context.on_to("Heal") if context.spec.nemesis is None else _nemesis(context, planned)
-    slack_s = CHANGE_PATIENCE_S if context.spec.changes else WARM_UP_PATIENCE_S + FAULT_SLACK_S
+    slack_s = CHANGE_TIMEOUT_S if context.spec.changes else WARM_UP_TIMEOUT_S + FAULT_SLACK_S
     slack_s += FAULT_SLACK_S * (len(scripted) - len(context.spec.timeline))
     slack_s += sum(_replacing_s(fault.record, context.now) for fault in context.seen.faults.values())
     if elapsed > scripted_ms(context.spec) / 1000 + slack_s:
@@ -330,7 +330,7 @@ def _nemesis(context: _Context, planned: Sequence[Scripted | Drawn]) -> Step:
             if is_last
             else context.wait(CreateFault(index, fault_name(context.name, index)))
         )
-    if seen.lagging and -due_in > RECOVERY_PATIENCE_S:
+    if seen.lagging and -due_in > RECOVERY_TIMEOUT_S:
         return context.break_off(f"the system did not recover within {rested_s:.0f} s: {seen.lagging}")
     return context.wait(CheckRecovery(index), requeue_after_s=POLL_INTERVAL_S if seen.lagging else AT_ONCE_S)
 
@@ -363,8 +363,8 @@ def _recalibrate(context: _Context, elapsed_s: float) -> Step | None:
         or _has_plan(spec)
     ):
         return None
-    first_s = min((entry.at.seconds for entry in spec.timeline), default=WARM_UP_PATIENCE_S)
-    if elapsed_s > first_s + WARM_UP_PATIENCE_S or not lacks_baseline(status, context.seen.load.late_ms):
+    first_s = min((entry.at.seconds for entry in spec.timeline), default=WARM_UP_TIMEOUT_S)
+    if elapsed_s > first_s + WARM_UP_TIMEOUT_S or not lacks_baseline(status, context.seen.load.late_ms):
         return None
     lower = reduced_rate(spec, status, context.seen.load.late_ms)
     return context.wait() if lower is None else context.wait(OfferAtMost(lower))
@@ -448,8 +448,8 @@ def _final_read(context: _Context) -> Step:
         return context.on_to("Check", *late, *_unread(seen))
     if seen.history_refused:
         return context.on_to("Check", *late, seen.history_refused)
-    patience_s = LAST_COLLECT_S + (0.0 if seen.load.failed else limit_s)
-    if elapsed_s > patience_s:
+    timeout_s = LAST_COLLECT_S + (0.0 if seen.load.failed else limit_s)
+    if elapsed_s > timeout_s:
         return context.on_to("Check", *late, "the load's history could not be fetched")
     phase = seen.load.status.phase if seen.load.status is not None else None
     if phase == "finished" or seen.load.failed or late:

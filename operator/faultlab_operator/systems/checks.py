@@ -31,7 +31,7 @@ class Violation(NamedTuple):
     """Its size. Without one, the lesson can only say the check's `violated`."""
 
 
-class Outcome(NamedTuple):
+class CheckOutcome(NamedTuple):
     """What the function of an `Invariant` or an `OfHistory` found."""
 
     checked: int
@@ -41,6 +41,10 @@ class Outcome(NamedTuple):
     """What it counted, also if it held."""
     undecided: str = ""
     """Why the check is unknown although no violation was found: `the audit failed`."""
+
+
+Outcome = CheckOutcome
+"""Its name in the guides of earlier releases."""
 
 
 class Measurement(NamedTuple):
@@ -55,16 +59,16 @@ class Measurement(NamedTuple):
     figures: tuple[Figure, ...] = ()
 
 
-Returned = Outcome | tuple[int, tuple[str, Sequence[Any]] | None]
-"""An `Outcome`, or a plain tuple of its first two fields."""
+Returned = CheckOutcome | tuple[int, tuple[str, Sequence[Any]] | None]
+"""An `CheckOutcome`, or a plain tuple of its first two fields."""
 
 
-def outcome_of(returned: Returned) -> Outcome:
-    """Gives a plain tuple the names and defaults of an `Outcome`."""
-    if isinstance(returned, Outcome):
+def outcome_of(returned: Returned) -> CheckOutcome:
+    """Gives a plain tuple the names and defaults of an `CheckOutcome`."""
+    if isinstance(returned, CheckOutcome):
         return returned
     checked, violation = returned
-    return Outcome(checked, None if violation is None else Violation(*violation))
+    return CheckOutcome(checked, None if violation is None else Violation(*violation))
 
 
 class Invariant(NamedTuple):

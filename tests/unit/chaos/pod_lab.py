@@ -28,7 +28,7 @@ from faultlab_chaos.contract import wire
 from faultlab_chaos.contract.wire import DropRule, PartitionInjection, PodRef, WantedInjections
 from faultlab_chaos.injectors import nftables
 from faultlab_chaos.injectors.partition.tables import Partitions
-from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.injectors.subject import TIMEOUT_S
 
 T = TypeVar("T")
 KEY = "a-key-for-tests-only"
@@ -41,7 +41,7 @@ _NO_DUPLICATES = 0x02
 """IFA_F_NODAD: the address is used at once, not after a second in which another might claim it."""
 
 
-async def until(what: str, condition: Callable[[], bool], deadline_s: float = PATIENCE_S) -> float:
+async def until(what: str, condition: Callable[[], bool], deadline_s: float = TIMEOUT_S) -> float:
     """Waits for a condition; the seconds that it took. Fails with `what` at the deadline."""
     started = time.monotonic()
     while not condition():
@@ -63,7 +63,7 @@ class Pod:
         self.process = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
         self._thread = ThreadPoolExecutor(1)
         own = os.stat("/proc/self/ns/net").st_ino
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + TIMEOUT_S
         while os.stat(f"/proc/{self.process.pid}/ns/net").st_ino == own:
             assert time.monotonic() < deadline, "unshare --net did not make a network"
             time.sleep(0.002)
@@ -93,7 +93,7 @@ class Pod:
         """Another process in this pod's network. The caller ends it."""
         network = f"/proc/{self.process.pid}/ns/net"
         made = subprocess.Popen(["nsenter", f"--net={network}", "sleep", "infinity"])
-        wanted, deadline = os.stat(network).st_ino, time.monotonic() + PATIENCE_S
+        wanted, deadline = os.stat(network).st_ino, time.monotonic() + TIMEOUT_S
         while os.stat(f"/proc/{made.pid}/ns/net").st_ino != wanted:
             assert time.monotonic() < deadline, "nsenter did not enter"
             time.sleep(0.002)
@@ -212,7 +212,7 @@ class Node:
             self.end_agent(signal.SIGKILL)
         self._options = options
         self._spawn_agent()
-        deadline = time.monotonic() + 3 * PATIENCE_S
+        deadline = time.monotonic() + 3 * TIMEOUT_S
         while True:
             assert self.agent is not None
             assert self.agent.poll() is None, "the agent ended at its start"
@@ -239,7 +239,7 @@ class Node:
     def end_agent(self, number: signal.Signals) -> None:
         assert self.agent is not None
         self.agent.send_signal(number)
-        self.agent.wait(PATIENCE_S)
+        self.agent.wait(TIMEOUT_S)
         self.agent = None
 
     async def call(self, method: str, path: str, body: Any = None, *, key: str = KEY) -> tuple[int, bytes]:

@@ -77,7 +77,7 @@ def run(server: Server, folder: Path) -> subprocess.CompletedProcess[str]:
         "OPERATOR_URL": url,
         "API_URL": url,
         "ACCOUNT": str(folder),
-        "PATIENCE_S": "0",
+        "TIMEOUT_S": "0",
     }
     command = [sys.executable, *container["command"][1:]]
     return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)

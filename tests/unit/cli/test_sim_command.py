@@ -7,7 +7,7 @@ import pytest
 from typer.testing import CliRunner, Result
 
 from faultlab.sim.case import CASE_FILE
-from faultlab.systems.raft.simulation import MARKS, Outcome
+from faultlab.systems.raft.simulation import MARKS, SimulationOutcome
 from faultlab.systems.raft.simulation.case import case_of
 from faultlab.systems.raft.simulation.rule_table import recorded
 from faultlab_cli import campaigns
@@ -19,8 +19,10 @@ def call(*arguments: object) -> Result:
     return CliRunner().invoke(app, ["raft", *map(str, arguments)], env={"COLUMNS": "200"})
 
 
-def outcome(seed: int, violation: str | None = None, marks: dict[str, int] | None = None) -> Outcome:
-    return Outcome(
+def outcome(
+    seed: int, violation: str | None = None, marks: dict[str, int] | None = None
+) -> SimulationOutcome:
+    return SimulationOutcome(
         seed=seed,
         ok=violation is None,
         violation=violation,

@@ -88,7 +88,7 @@ export interface Reply {
   paragraphs: string[];
 }
 
-export interface Outcome {
+export interface LessonOutcome {
   question: string;
   observations: Reply[];
   predictions: Reply[];
@@ -98,7 +98,7 @@ export interface Outcome {
 
 export interface Played {
   run: Run;
-  outcome: Outcome;
+  outcome: LessonOutcome;
 }
 
 export interface Row {

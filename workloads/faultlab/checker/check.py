@@ -147,8 +147,8 @@ def _invalid(model: Model, searched: Searched, count: int, started: float, deadl
     found, operations = searched.finding, searched.operations
     if found.phantom_read is None:
         part = partition(operations, model)[found.place][1]
-        patience_s = _WINDOW_TIME_S + _SECONDS_PER_OPERATION * len(part)
-        window = find_window(model, part, found.furthest, min(deadline, time.monotonic() + patience_s))
+        timeout_s = _WINDOW_TIME_S + _SECONDS_PER_OPERATION * len(part)
+        window = find_window(model, part, found.furthest, min(deadline, time.monotonic() + timeout_s))
     else:
         window = Window([found.phantom_read], True, True)
     message, attempt = explain(model, found.name, window.operations, from_start=window.from_start)

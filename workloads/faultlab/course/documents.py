@@ -96,7 +96,7 @@ class Reply(_Document, frozen=True, kw_only=True):
     paragraphs: tuple[str, ...]
 
 
-class Outcome(_Document, frozen=True, kw_only=True):
+class LessonOutcome(_Document, frozen=True, kw_only=True):
     """Steps 4, 5 and 7, for every choice that a student can make."""
 
     question: str

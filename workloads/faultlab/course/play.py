@@ -11,9 +11,9 @@ from faultlab.course.documents import (
     Contents,
     Control,
     Entry,
+    LessonOutcome,
     Opening,
     Option,
-    Outcome,
     Reply,
     Row,
     Section,
@@ -99,7 +99,7 @@ def command(lesson: Lesson, settings: Mapping[str, Value] | None = None) -> str:
     return shlex.join(words)
 
 
-def outcome(lesson: Lesson, run: Run) -> Outcome:
+def outcome(lesson: Lesson, run: Run) -> LessonOutcome:
     """Which answers this run makes right, and the explanation for each."""
     reader = _Reader()
     reader.know(lesson, run.settings, run.facts)
@@ -107,7 +107,7 @@ def outcome(lesson: Lesson, run: Run) -> Outcome:
     predicted = reader.right_answer("prediction", lesson.prediction.answers)
     # The lesson's own hint names the people and steps of its simulated run.
     look = _LOOK_LIVE if lesson.simulated and run.origin == "live" else lesson.observation.look
-    return Outcome(
+    return LessonOutcome(
         question=reader.text(lesson.observation.question),
         observations=tuple(
             _observation(reader, look, answer, observed) for answer in lesson.observation.answers

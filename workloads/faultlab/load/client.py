@@ -64,7 +64,7 @@ GONE_S = 2.0
 STOPPED = "the client was stopped before it had an answer"
 
 
-class Outcome(NamedTuple):
+class OperationResult(NamedTuple):
     """How an operation ended, as it goes into the history and into Locust's statistics."""
 
     type: EventType
@@ -166,7 +166,7 @@ class Client:
         self._gone_since_ns: int | None = None
         """When the home member's name stopped resolving."""
 
-    def perform(self, operation: Invocation, intended_ns: int | None) -> Outcome:
+    def perform(self, operation: Invocation, intended_ns: int | None) -> OperationResult:
         """Performs the operation once and records its invocation and completion, even if interrupted."""
         self._select_member()
         unroutable = self._follow_route(operation)
@@ -197,7 +197,7 @@ class Client:
         )
         if answer.type == "info":
             self._process = self._recorder.new_process()
-        return Outcome(answer.type, answer.value, latency_ms, answer.error, answer.decided)
+        return OperationResult(answer.type, answer.value, latency_ms, answer.error, answer.decided)
 
     def close(self) -> None:
         self._disconnect()

@@ -11,7 +11,7 @@ import msgspec
 from faultlab.contract.load import LoadConfig, LoadPace, LoadWindow
 from faultlab.contract.member import PeerAddress
 from faultlab.history.reading import read_events
-from faultlab.load.client import Client, Outcome
+from faultlab.load.client import Client, OperationResult
 from faultlab.load.dialects import DIALECTS
 from faultlab.load.dialects.addresses import following
 from faultlab.load.dialects.contract import Connect, Router
@@ -180,7 +180,7 @@ class Worker(BaseWorker):
             last.set_home(self._home_of(place))
         self._changed_ns = self._clock()
 
-    def run_one(self, client: Client) -> tuple[Invocation, Outcome] | None:
+    def run_one(self, client: Client) -> tuple[Invocation, OperationResult] | None:
         """Waits for the client's next turn and performs one operation; None once the run is ending."""
         intended_ns = self._wait_for_turn()
         if self.phase not in ("starting", "running"):

@@ -21,7 +21,7 @@ class Backend(NamedTuple):
     """The default port."""
     shortest_lease_s: float
     example: str
-    patience: float = 0.1
+    timeout_share: float = 0.1
     """The reply timeout as a share of the lease, capped at one second."""
     options: Mapping[str, str] = {}
     """Maps the URL's query options to the parameters of `make`."""
@@ -95,9 +95,9 @@ SCHEMES: Final = {
         _redlock, 6379, 0.05, "redlock://a:6379,b:6379,c:6379", options=REDIS_OPTIONS, has_databases=True
     ),
     "etcd": Backend(
-        _etcd, 2379, 2.0, "etcd://127.0.0.1:2379", patience=0.5, options={"client=etcd3": "library"}
+        _etcd, 2379, 2.0, "etcd://127.0.0.1:2379", timeout_share=0.5, options={"client=etcd3": "library"}
     ),
-    "raft": Backend(_raft, 7000, 0.05, "raft://127.0.0.1:7000", patience=0.3),
+    "raft": Backend(_raft, 7000, 0.05, "raft://127.0.0.1:7000", timeout_share=0.3),
 }
 """The backends by URL scheme. Their libraries are imported on use."""
 
@@ -127,7 +127,7 @@ def locker(url: str, lease_s: float, timeout_s: float | None = None) -> Locker:
     databases = [_database(path or servers[-1][2], backend, scheme) for _, _, path in servers]
     return backend.make(
         addresses,
-        timeout_s if timeout_s is not None else min(lease_s * backend.patience, 1.0),
+        timeout_s if timeout_s is not None else min(lease_s * backend.timeout_share, 1.0),
         user=unquote(user) or None if at else None,
         password=unquote(password) if at else None,
         **({"databases": databases} if backend.has_databases else {}),

@@ -9,7 +9,7 @@ protected resource compares.
 from types import TracebackType
 from typing import Final, NamedTuple, Protocol, Self
 
-PATIENCE_S: Final = 5.0
+TIMEOUT_S: Final = 5.0
 """How long servers may be silent before they count as unreachable; an outage may be brief."""
 
 
@@ -50,7 +50,7 @@ class Locker(Protocol):
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Acquires the lock for `lease_s`, waiting up to `wait_s` (None: forever). Raises Busy on a timeout,
-        and Unsure if the servers are silent at the end of the wait or for PATIENCE_S. Raises a plain
+        and Unsure if the servers are silent at the end of the wait or for TIMEOUT_S. Raises a plain
         LockError if waiting cannot help, as when the name belongs to a key with data."""
         ...
 

@@ -21,7 +21,7 @@ from types import TracebackType
 from typing import Any, Final, NamedTuple, Self, TypeVar
 from urllib.parse import quote
 
-from faultlab.locks.contract import PATIENCE_S, Busy, Hold, LockError, Lost, Unsure
+from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, LockError, Lost, Unsure
 from faultlab.locks.etcd_client import EtcdClient, libraries
 
 PREFIX: Final = "/faultlab/locks/"
@@ -75,7 +75,7 @@ class EtcdLock:
         self._login: dict[str, Any] = {"user": user, "password": password}
         self._timeout_s = timeout_s
         self._quick_s = timeout_s * QUICK if len(self._endpoints) > 1 else timeout_s
-        self._patience_s = self._quick_s
+        self._request_timeout_s = self._quick_s
         """The timeout of the next request."""
         self._client: EtcdClient | None = None
         self._answered_at = 0.0
@@ -109,7 +109,7 @@ class EtcdLock:
                     lease = None
                     continue
                 now = time.monotonic()
-                if now + RETRY_S > deadline or now - max(began, self._answered_at) > PATIENCE_S:
+                if now + RETRY_S > deadline or now - max(began, self._answered_at) > TIMEOUT_S:
                     self._leave(lease)
                     raise Unsure(str(error)) from error
                 if isinstance(error, Lost):  # the queue position expired with the lease
@@ -243,14 +243,14 @@ class EtcdLock:
     def _await(self, before: dict[str, Any], wait_s: float, lease: Lease) -> bool:
         """Waits until the predecessor's key changes (True), or a timeout. A partitioned member sends no
         events; the waiter notices at its next lease renewal."""
-        patience_s, until = self._patience_s, time.monotonic() + wait_s
+        request_timeout_s, until = self._request_timeout_s, time.monotonic() + wait_s
 
         def wait(client: EtcdClient) -> bool:
             left_s = max(0.0, until - time.monotonic())
             return client.await_change(**before, wait_s=left_s, lease=lease.id, every_s=lease.ttl_s / 3)
 
         notified = self._ask(wait)
-        self._patience_s = patience_s  # the wait says nothing about the member's speed
+        self._request_timeout_s = request_timeout_s  # the wait says nothing about the member's speed
         return notified
 
     def _ask(self, question: Callable[[EtcdClient], ResultT], members: int | None = None) -> ResultT:
@@ -266,8 +266,8 @@ class EtcdLock:
         (host, port), began = self._endpoints[0], time.monotonic()
         try:
             if self._client is None:
-                self._client = EtcdClient(host, port, self._patience_s, **self._login)
-            self._client.timeout_s = self._patience_s
+                self._client = EtcdClient(host, port, self._request_timeout_s, **self._login)
+            self._client.timeout_s = self._request_timeout_s
             answer = question(self._client)
         except (self._grpc.RpcError, TimeoutError) as error:
             code = error.code() if isinstance(error, self._grpc.Call) else None
@@ -277,12 +277,12 @@ class EtcdLock:
             self._endpoints.append(self._endpoints.pop(0))
             self._unanswered += 1
             if self._unanswered % len(self._endpoints) == 0:  # all may be slow: wait longer
-                self._patience_s = min(self._timeout_s, 2 * self._patience_s)
+                self._request_timeout_s = min(self._timeout_s, 2 * self._request_timeout_s)
             why = error.details() if isinstance(error, self._grpc.Call) else str(error)
             raise Unsure(f"etcd at {host}:{port}: {why or code}") from error
         self._answered_at = time.monotonic()
         took_s = self._answered_at - began
-        self._patience_s = min(self._timeout_s, max(self._quick_s, SLOWER * took_s))
+        self._request_timeout_s = min(self._timeout_s, max(self._quick_s, SLOWER * took_s))
         return answer
 
 

@@ -24,7 +24,7 @@ from redis.backoff import NoBackoff
 from redis.exceptions import RedisError, ResponseError
 from redis.retry import Retry
 
-from faultlab.locks.contract import PATIENCE_S, Busy, Hold, LockError, Lost, Unsure
+from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, LockError, Lost, Unsure
 
 RETRY_S: Final = 0.05
 """The pause after an unanswered request, and between two polls."""
@@ -88,11 +88,11 @@ class RaftLock:
                 except Unsure as error:
                     doubt, failures = error, failures + 1
                 now = time.monotonic()
-                if doubt and failures >= len(self._members) and now >= min(deadline, answered + PATIENCE_S):
+                if doubt and failures >= len(self._members) and now >= min(deadline, answered + TIMEOUT_S):
                     raise doubt
                 if not doubt and now >= deadline and place.blocked:
                     raise Busy(f"{name} is held by somebody else")
-                if now >= deadline + PATIENCE_S:
+                if now >= deadline + TIMEOUT_S:
                     raise doubt or Unsure(f"the store answers too slowly to tell whether {name} is free")
                 if doubt or (place.polls and not place.gone):
                     time.sleep(max(0.0, min(RETRY_S, deadline - now)))

@@ -24,7 +24,7 @@ from collections.abc import Callable, Sequence
 from types import TracebackType
 from typing import Any, Final, Self
 
-from faultlab.locks.contract import PATIENCE_S, Busy, Hold, LockError, Lost, Unsure
+from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, LockError, Lost, Unsure
 from faultlab.locks.servers import NOT_AWAITED, NoAnswer, Refused, Servers, agrees
 
 _IF_MINE: Final = "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call({}) else return 0 end"
@@ -92,7 +92,7 @@ class Redlock:
                     self._refuse_data_key(name)
                     if any(map(agrees, answers)):
                         self._refuse_duplicates()
-            elif now + pause_s > deadline or now - answered > PATIENCE_S:
+            elif now + pause_s > deadline or now - answered > TIMEOUT_S:
                 raise self._unsure(answers)
             if now + pause_s > deadline:
                 raise Busy(f"{name} is held by somebody else")

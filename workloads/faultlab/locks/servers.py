@@ -155,7 +155,7 @@ class _Line:
         self.greeted: Any = None
         self._address = address
         self._timeout_s = timeout_s
-        self._patience = struct.pack("ll", int(timeout_s), int(timeout_s % 1 * 1e6) or 1)
+        self._socket_timeout = struct.pack("ll", int(timeout_s), int(timeout_s % 1 * 1e6) or 1)
         self._opening = [hiredis.pack_command(each) for each in (*setup, greeting) if each]
         self._setup_commands, self._has_greeting = len(setup), bool(greeting)
         self._poll = poll
@@ -269,7 +269,7 @@ class _Line:
             self._socket = socket.socket(family, kind, protocol)
             self._socket.setblocking(False)
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, self._patience)
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, self._socket_timeout)
             self._reader = hiredis.Reader(replyError=Refused, notEnoughData=_NOTHING)
             problem = self._socket.connect_ex(address)
             if problem in (0, errno.EINPROGRESS):

@@ -23,7 +23,7 @@ from faultlab.sim.streams import Streams
 INIT_NS: Final = 10 * SECOND
 QUIET_NS: Final = 10 * SECOND
 """From the last heal to the final reads."""
-PATIENCE_NS: Final = 15 * SECOND
+TIMEOUT_NS: Final = 15 * SECOND
 """How long a node that has stopped answering is asked again, after the last heal."""
 MAX_EVENTS: Final = 1_000_000
 MAX_REPLY_BYTES: Final = 64 << 20
@@ -205,7 +205,7 @@ class Run:
             self._final_ns = self._loop.now
             silent = {client.node: client for client in self._loaded if client.unanswered}
             if silent:
-                self._say(f"asking {listed(list(silent))} again, for up to {seconds(PATIENCE_NS, 0)}")
+                self._say(f"asking {listed(list(silent))} again, for up to {seconds(TIMEOUT_NS, 0)}")
             for client in silent.values():
                 client.start(self._ask_until_answered(client))
         else:
@@ -223,7 +223,7 @@ class Run:
 
     def _ask_until_answered(self, client: Client) -> Turn:
         """Tells a node that hangs from one that was only cut off."""
-        while client.unanswered and client.now < self._final_ns + PATIENCE_NS:
+        while client.unanswered and client.now < self._final_ns + TIMEOUT_NS:
             self._turns += 1
             yield from self._workload.turn(client)
             yield Wait(_TICK_NS)

@@ -12,13 +12,13 @@ import msgspec
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 
-from .outcome import Outcome
+from .outcome import SimulationOutcome
 
 _BATCH = 8
 """Seeds per batch for a worker process; sending them singly has too much overhead."""
 
 
-RunSeed = Callable[[int, str | None], Outcome]
+RunSeed = Callable[[int, str | None], SimulationOutcome]
 """Runs a seed of one system, with one guard switched off if it is named. Must be a module-level function, so
 that it can be pickled."""
 
@@ -27,13 +27,13 @@ class Tally(msgspec.Struct):
     """The running totals of a campaign."""
 
     runs: int = 0
-    failed: list[Outcome] = []
+    failed: list[SimulationOutcome] = []
     marks: dict[str, int] = {}
     """Seeds that reached each mark."""
     virtual_s: float = 0.0
     operations: int = 0
 
-    def add(self, outcome: Outcome) -> None:
+    def add(self, outcome: SimulationOutcome) -> None:
         """Counts one run."""
         self.runs += 1
         self.virtual_s += outcome.virtual_s
@@ -46,7 +46,7 @@ class Tally(msgspec.Struct):
 
 def run_campaign(
     run_seed: RunSeed, seeds: Sequence[int], jobs: int, rule: str | None = None
-) -> Generator[Outcome, None, None]:
+) -> Generator[SimulationOutcome, None, None]:
     """Runs all `seeds` on `jobs` processes. Close the iterator to end it early; the processes end with it.
 
     A run that raises is an outcome that failed: the simulator or a member is broken, and the seed shows it.
@@ -63,7 +63,7 @@ def run_campaign(
     pool = ProcessPoolExecutor(
         max_workers=jobs, mp_context=context, initializer=signal.signal, initargs=ignore_sigint
     )
-    waiting: set[Future[list[Outcome]]] = set()
+    waiting: set[Future[list[SimulationOutcome]]] = set()
     try:
         with _interrupts_held():
             # All processes are started here: one with each batch, until there are enough.
@@ -96,13 +96,13 @@ def _interrupts_held() -> Generator[None]:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
-def guarded(run_seed: RunSeed, seed: int, rule: str | None = None) -> Outcome:
+def guarded(run_seed: RunSeed, seed: int, rule: str | None = None) -> SimulationOutcome:
     """One run whose exception, if it raises one, is its violation."""
     try:
         return run_seed(seed, rule)
     except Exception as error:
         where = traceback.extract_tb(error.__traceback__)[-1]
-        return Outcome(
+        return SimulationOutcome(
             seed=seed,
             ok=False,
             violation=f"broken simulation: {error!r} at {where.name}, line {where.lineno}",
@@ -114,5 +114,5 @@ def guarded(run_seed: RunSeed, seed: int, rule: str | None = None) -> Outcome:
         )
 
 
-def _run_batch(run_seed: RunSeed, seeds: Sequence[int], rule: str | None) -> list[Outcome]:
+def _run_batch(run_seed: RunSeed, seeds: Sequence[int], rule: str | None) -> list[SimulationOutcome]:
     return [guarded(run_seed, seed, rule) for seed in seeds]

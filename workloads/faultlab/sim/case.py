@@ -8,7 +8,7 @@ import msgspec
 
 from .action import Action
 from .diagram import Headline, render
-from .outcome import Outcome
+from .outcome import SimulationOutcome
 from .shrink import Shrunk, shrink
 from .trace import Trace, TraceEvent
 from .words import TraceFormatter, lines
@@ -34,7 +34,7 @@ class Case(msgspec.Struct, frozen=True, kw_only=True, rename="camel", forbid_unk
     hash: str = ""
     """The run's hash when the case was saved."""
 
-    def simulate(self, trace: Trace | None) -> Outcome:
+    def simulate(self, trace: Trace | None) -> SimulationOutcome:
         """Runs it; `trace` is called with every event."""
         raise NotImplementedError
 
@@ -42,7 +42,7 @@ class Case(msgspec.Struct, frozen=True, kw_only=True, rename="camel", forbid_unk
         """Returns the main options by name, for the report."""
         raise NotImplementedError
 
-    def run(self, trace: list[TraceEvent] | None = None) -> Outcome:
+    def run(self, trace: list[TraceEvent] | None = None) -> SimulationOutcome:
         """Runs it; `trace` takes in all events."""
         return self.simulate(None if trace is None else trace.append)
 
@@ -77,7 +77,7 @@ def invariant_of(violation: str) -> str:
     return violation.partition(":")[0]
 
 
-def write_case(directory: Path, case: Case) -> Outcome:
+def write_case(directory: Path, case: Case) -> SimulationOutcome:
     """Runs the case once more and writes the three files; raises OSError."""
     events: list[TraceEvent] = []
     outcome = case.run(events)

@@ -5,7 +5,7 @@ import msgspec
 from faultlab.history.events import Event
 
 
-class Outcome(msgspec.Struct, frozen=True, kw_only=True):
+class SimulationOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """How one run ended."""
 
     seed: int

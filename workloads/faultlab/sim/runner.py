@@ -7,7 +7,7 @@ from typing import Any
 
 from faultlab.history.events import Event
 
-from .outcome import Outcome
+from .outcome import SimulationOutcome
 from .world import World
 
 
@@ -20,7 +20,7 @@ def run_phases(
     violation: Callable[[], str | None],
     operations: Callable[[], int],
     history: Sequence[Event] = (),
-) -> Outcome:
+) -> SimulationOutcome:
     """Runs a world whose faults are already scheduled, and closes it.
 
     `start` starts members and clients. `after_chaos` are the later phases, such as recovery and a check of
@@ -32,7 +32,7 @@ def run_phases(
     for phase in after_chaos:
         if violation() is None:
             phase()
-    outcome = Outcome(
+    outcome = SimulationOutcome(
         seed=world.streams.seed,
         ok=violation() is None,
         violation=violation(),

@@ -8,7 +8,7 @@ from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.contract.wire import ClockInjection
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.contract import CapabilityCheck, Injector
-from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, injected, running_subject
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, injected, running_subject
 
 _Factory = Callable[[ContainerFinder, float], Injector[ClockInjection]]
 
@@ -16,14 +16,14 @@ _HOUR_S: Final = 3600
 
 
 def _clock(create: _Factory) -> None:
-    with running_subject() as subject, closing(create(subject, PATIENCE_S)) as injector:
+    with running_subject() as subject, closing(create(subject, TIMEOUT_S)) as injector:
         with injected(injector, ClockInjection(NAME, LEASE_MS, (POD,), jump_ms=_HOUR_S * 1000)):
             _expect(subject.clock_offset_s(), _HOUR_S)
         _expect(subject.clock_offset_s(), 0)
 
 
 def _expect(offset_s: float, expected_s: int) -> None:
-    if abs(offset_s - expected_s) > PATIENCE_S:
+    if abs(offset_s - expected_s) > TIMEOUT_S:
         raise KernelRefused(f"the test process's clock was {offset_s:.0f} s ahead: expected {expected_s} s")
 
 

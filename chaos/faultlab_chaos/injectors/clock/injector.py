@@ -65,14 +65,14 @@ class ClockInjector:
     """See `Injector`."""
 
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = checks(
-        lambda finder, patience_s: ClockInjector(finder, patience_s)
+        lambda finder, timeout_s: ClockInjector(finder, timeout_s)
     )
 
-    def __init__(self, finder: ContainerFinder, patience_s: float | None = None) -> None:
-        """`patience_s` replaces the short timeouts that keep other faults' leases from running out."""
+    def __init__(self, finder: ContainerFinder, timeout_s: float | None = None) -> None:
+        """`timeout_s` replaces the short timeouts that keep other faults' leases from running out."""
         self._finder = finder
-        self._holder = Holder(patience_s)
-        self._probe = ClockProbe(patience_s)
+        self._holder = Holder(timeout_s)
+        self._probe = ClockProbe(timeout_s)
         self._shifts: dict[_Key, _Shift] = {}
         self._ended: dict[_Key, _Shift] = {}
         self._adopted = False

@@ -17,7 +17,7 @@ from faultlab_chaos.tracing.architectures import NATIVE
 from faultlab_chaos.tracing.vdso import vdso_of
 
 READER: Final = Path(__file__).with_name("vdso_reader.py")
-PATIENCE_S: Final = 0.6
+TIMEOUT_S: Final = 0.6
 """It takes 20 ms and one more for each process, and 50 to start."""
 
 
@@ -40,8 +40,8 @@ class Clocks(NamedTuple):
 class ClockProbe:
     """Reads the clocks of many processes at once. Not for two threads at once."""
 
-    def __init__(self, patience_s: float | None = None) -> None:
-        self._patience_s = patience_s or PATIENCE_S
+    def __init__(self, timeout_s: float | None = None) -> None:
+        self._timeout_s = timeout_s or TIMEOUT_S
         self._process: subprocess.Popen[bytes] | None = None
         self._ready = False
 
@@ -61,7 +61,7 @@ class ClockProbe:
         if not processes:
             return {}
         self.warm()
-        until = time.monotonic() + self._patience_s
+        until = time.monotonic() + self._timeout_s
         if not self._ready:
             # One that is slow to start is not ended for it: the next would be as slow.
             self._ready = bool(self._read_line(until))
@@ -79,7 +79,7 @@ class ClockProbe:
             line = b""
         if not line:
             self.close()
-            raise KernelRefused(f"clocks could not be read within {self._patience_s:g} s")
+            raise KernelRefused(f"clocks could not be read within {self._timeout_s:g} s")
         readings = json.loads(line).items()
         return {int(process): Clocks(Seen(*seen["0"]), Seen(*seen["1"])) for process, seen in readings}
 

@@ -9,7 +9,7 @@ from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import DiskInjection, PodRef
 from faultlab_chaos.errors import KernelRefused, RequestRefused
 from faultlab_chaos.injectors.contract import CapabilityCheck
-from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, measured, running_subject
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, measured, running_subject
 from faultlab_chaos.injectors.traced import EffectRequest, TracedInjector
 from faultlab_chaos.tracing.holds import Report
 
@@ -20,7 +20,7 @@ MAX_PATH_LENGTH: Final = 255
 
 
 def _check_capability() -> None:
-    with running_subject() as subject, closing(DiskInjector(subject, PATIENCE_S)) as injector:
+    with running_subject() as subject, closing(DiskInjector(subject, TIMEOUT_S)) as injector:
         unreadable = DiskInjection(NAME, LEASE_MS, (POD,), action="error", calls=("read",))
         with measured(injector, unreadable):
             if subject.read_error() != errno.EIO:

@@ -13,7 +13,7 @@ from faultlab_chaos.contract.effects import Corrupt
 from faultlab_chaos.contract.wire import NetworkInjection, ShapedPod
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.contract import CapabilityCheck, Injector
-from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, injected, running_subject
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, injected, running_subject
 from faultlab_chaos.traffic import dns
 
 _SENDER, _RECEIVER = "192.0.2.1", "192.0.2.2"
@@ -27,7 +27,7 @@ def checks(
     """Returns the checks by capability."""
 
     def shape() -> None:
-        with running_subject() as subject, closing(create(subject, PATIENCE_S)) as injector:
+        with running_subject() as subject, closing(create(subject, TIMEOUT_S)) as injector:
             leave_for_new_network()
             with IPRoute() as route:
                 peer = {"ifname": "trial", "net_ns_pid": subject.process.pid}
@@ -66,7 +66,7 @@ def _socket_at(address: str) -> socket.socket:
 
 
 def _transmit(message: bytes, sender: socket.socket, receiver: socket.socket) -> bytes:
-    for _ in range(int(PATIENCE_S / _RETRY_S)):
+    for _ in range(int(TIMEOUT_S / _RETRY_S)):
         sender.sendto(message, receiver.getsockname())
         try:
             return receiver.recv(64)

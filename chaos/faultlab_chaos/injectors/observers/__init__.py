@@ -18,7 +18,7 @@ from faultlab_chaos.tracing.processes import cpu_seconds, status_of, tree_of
 from faultlab_chaos.tracing.vdso import vdso_of
 
 _SAMPLE_S: Final = 0.003
-_PATIENCE_S: Final = 3.0
+_TIMEOUT_S: Final = 3.0
 
 
 def observe(finder: ContainerFinder, request: Observe) -> Observation:
@@ -67,7 +67,7 @@ def _clocks(container: Container, _request: Observe) -> dict[str, float]:
     except KernelRefused as error:
         reason = str(error).removesuffix(": restart the container")
         raise KernelRefused(f"{reason}, so the offset of its clocks cannot be read") from error
-    with closing(ClockProbe(_PATIENCE_S)) as probe:
+    with closing(ClockProbe(_TIMEOUT_S)) as probe:
         clocks = probe.read_clocks([container.pid]).get(container.pid)
     if clocks is None:
         raise KernelRefused("its process has ended")
@@ -75,8 +75,8 @@ def _clocks(container: Container, _request: Observe) -> dict[str, float]:
 
 
 def _file_calls(container: Container, request: Observe) -> dict[str, float]:
-    lease_ms = request.window_ms + int(_PATIENCE_S * 1000)
-    with closing(Holder(_PATIENCE_S)) as holder:
+    lease_ms = request.window_ms + int(_TIMEOUT_S * 1000)
+    with closing(Holder(_TIMEOUT_S)) as holder:
         hold = holder.hold(container, lease_ms, "watchCalls", {"path": request.path})
         time.sleep(request.window_ms / 1000)
         hold.end()

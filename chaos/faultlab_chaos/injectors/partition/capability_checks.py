@@ -16,7 +16,7 @@ from faultlab_chaos.agent.namespaces import NetworkNamespace, leave_for_new_netw
 from faultlab_chaos.contract.wire import DropRule, PartitionInjection
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.contract import CapabilityCheck, Injector
-from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, injected, running_subject
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, injected, running_subject
 
 _Factory = Callable[[ContainerFinder], Injector[PartitionInjection]]
 
@@ -49,7 +49,7 @@ def _drops(create: _Factory, source: str) -> Callable[[], None]:
             with injected(injector, PartitionInjection(NAME, LEASE_MS, (rule,))):
                 probe.sendto(b"cut", probe.getsockname())
             probe.sendto(b"healed", probe.getsockname())
-            if not select.select([probe], [], [], PATIENCE_S)[0]:
+            if not select.select([probe], [], [], TIMEOUT_S)[0]:
                 raise KernelRefused("no packet arrived after the partition was healed")
             if probe.recv(16) != b"healed":
                 raise KernelRefused("the kernel accepted the partition, but a packet got through")

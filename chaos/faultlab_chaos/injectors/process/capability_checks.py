@@ -6,13 +6,13 @@ from contextlib import closing
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.contract.wire import ProcessInjection
 from faultlab_chaos.injectors.contract import CapabilityCheck, Injector
-from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, injected, running_subject
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, injected, running_subject
 
 _Factory = Callable[[ContainerFinder, float], Injector[ProcessInjection]]
 
 
 def _ptrace(create: _Factory) -> None:
-    with running_subject() as subject, closing(create(subject, PATIENCE_S)) as injector:
+    with running_subject() as subject, closing(create(subject, TIMEOUT_S)) as injector:
         pause = ProcessInjection(NAME, LEASE_MS, held=(POD,))
         kill = ProcessInjection(NAME, LEASE_MS, killed=(POD,), unseen=True)
         for injection in (pause, kill):

@@ -77,14 +77,14 @@ class ProcessInjector:
     """See `Injector`."""
 
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = checks(
-        lambda finder, patience_s: ProcessInjector(finder, patience_s)
+        lambda finder, timeout_s: ProcessInjector(finder, timeout_s)
     )
 
-    def __init__(self, finder: ContainerFinder, patience_s: float | None = None) -> None:
-        """`patience_s` replaces the short timeouts that keep other faults' leases from running out."""
+    def __init__(self, finder: ContainerFinder, timeout_s: float | None = None) -> None:
+        """`timeout_s` replaces the short timeouts that keep other faults' leases from running out."""
         self._finder = finder
-        self._holder = Holder(patience_s)
-        self._gone_s = patience_s or GONE_S
+        self._holder = Holder(timeout_s)
+        self._gone_s = timeout_s or GONE_S
         self._targets: dict[_Key, _Target] = {}
         self._successors = Successors(finder)
         self._watches: dict[tuple[str, str, str], Watch] = {}

@@ -12,7 +12,7 @@ from faultlab_chaos.contract.wire import PodRef, StressInjection
 from faultlab_chaos.errors import ChaosError, KernelRefused, RequestRefused
 from faultlab_chaos.injectors.contract import CapabilityCheck
 from faultlab_chaos.injectors.stress.cgroups import Cgroups
-from faultlab_chaos.injectors.subject import LEASE_MS, NAME, PATIENCE_S, POD, measured, running_subject
+from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, measured, running_subject
 from faultlab_chaos.injectors.traced import EffectRequest, TracedInjector
 from faultlab_chaos.tracing.holds import Report
 
@@ -23,7 +23,7 @@ _LISTENING: Final = "0A"
 def _check_capability() -> None:
     with (
         running_subject() as subject,
-        closing(StressInjector(subject, PATIENCE_S)) as injector,
+        closing(StressInjector(subject, TIMEOUT_S)) as injector,
         measured(injector, StressInjection(NAME, LEASE_MS, (POD,), held_percent=50)),
     ):
         subject.clock_offset_s()
@@ -38,9 +38,9 @@ class StressInjector(TracedInjector[StressInjection]):
     }
 
     def __init__(
-        self, finder: ContainerFinder, patience_s: float | None = None, cgroups: Cgroups | None = None
+        self, finder: ContainerFinder, timeout_s: float | None = None, cgroups: Cgroups | None = None
     ) -> None:
-        super().__init__(finder, patience_s)
+        super().__init__(finder, timeout_s)
         self._cgroups = cgroups or Cgroups()
 
     def check(self, injection: StressInjection) -> None:

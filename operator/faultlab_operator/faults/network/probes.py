@@ -67,17 +67,17 @@ async def send(agents: AgentClient, probes: Sequence[Probe], wait_ms: int) -> li
 
 async def connect(
     agents: AgentClient, over: Sequence[Path], marking: bytes, wait_ms: int
-) -> list[tuple[Path, traffic.Outcome]]:
+) -> list[tuple[Path, traffic.ProbeOutcome]]:
     """Opens a TCP connection over each path and sends one message."""
 
-    async def connect_from(node: str, some: list[Path]) -> Iterable[tuple[Path, traffic.Outcome]]:
+    async def connect_from(node: str, some: list[Path]) -> Iterable[tuple[Path, traffic.ProbeOutcome]]:
         connections = tuple(
             traffic.Connection(path.source.ref, path.address, receivers[path.target].tcp_port, marking)
             for path in some
         )
         request = traffic.Connect(connections, wait_ms)
         takes_ms = wait_ms + len(some) * PER_POD_MS
-        answer = await agents.post(node, "/v1/traffic/connect", request, traffic.Outcomes, takes_ms)
+        answer = await agents.post(node, "/v1/traffic/connect", request, traffic.ProbeOutcomes, takes_ms)
         return zip(some, answer.outcomes, strict=True)
 
     async with _receivers(agents, {path.target for path in over}) as receivers:

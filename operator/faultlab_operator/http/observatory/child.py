@@ -4,7 +4,7 @@ import asyncio
 import sys
 from typing import Final
 
-PATIENCE_S: Final = 60.0
+TIMEOUT_S: Final = 60.0
 
 
 class ChildFailed(Exception):
@@ -12,7 +12,7 @@ class ChildFailed(Exception):
 
 
 async def output_of(module: str, *arguments: str) -> bytes:
-    """Runs `python -m MODULE`. Raises ChildFailed, or TimeoutError after PATIENCE_S."""
+    """Runs `python -m MODULE`. Raises ChildFailed, or TimeoutError after TIMEOUT_S."""
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
@@ -23,7 +23,7 @@ async def output_of(module: str, *arguments: str) -> bytes:
         stderr=asyncio.subprocess.PIPE,
     )
     try:
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             found, stderr = await process.communicate()
     finally:
         if process.returncode is None:

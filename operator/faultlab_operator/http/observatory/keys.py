@@ -15,7 +15,7 @@ import msgspec
 from faultlab.contract.addresses import url_host
 from faultlab.contract.observatory import Answer
 
-PATIENCE_S: Final = 5.0
+TIMEOUT_S: Final = 5.0
 """A member that is cut off mostly says so itself, earlier than this."""
 LONGEST_ANSWER: Final = 64 * 1024
 """The size limit in bytes; a longer reply is rejected."""
@@ -61,10 +61,10 @@ async def answer_of(http: aiohttp.ClientSession, speaks: str, at: Where, request
     began = time.monotonic()
     sent = "nothing was written" if request.value is None else "it may have been written all the same"
     try:
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             found = await KEY_CLIENTS[speaks].ask(http, at, request)
     except TimeoutError:
-        found = Answer(error=f"no answer within {PATIENCE_S:.0f} s: {sent}")
+        found = Answer(error=f"no answer within {TIMEOUT_S:.0f} s: {sent}")
     except ConnectionRefusedError:
         found = Answer(error="connection refused; nothing was sent")
     except (OSError, Unanswered, aiohttp.ClientError) as error:

@@ -22,7 +22,7 @@ import msgspec
 from aiohttp import web
 
 from faultlab.course import catalogue, play, recordings
-from faultlab.course.documents import Outcome
+from faultlab.course.documents import LessonOutcome
 from faultlab.course.errors import CourseError
 from faultlab.course.lesson import Lesson, spelled
 from faultlab.course.run import Run, Value
@@ -33,7 +33,7 @@ from faultlab_operator.course.scenarios import for_lesson, is_run_of, manifest_o
 from faultlab_operator.errors import KubeError, NotFound
 from faultlab_operator.http.artifacts import is_name
 from faultlab_operator.http.observatory.actions import Actions
-from faultlab_operator.http.observatory.child import PATIENCE_S, ChildFailed, output_of
+from faultlab_operator.http.observatory.child import TIMEOUT_S, ChildFailed, output_of
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import VERDICT_FILE, read_record
 from faultlab_operator.runs.store import RunStore, StoredRun
@@ -53,7 +53,7 @@ class Played(msgspec.Struct, frozen=True):
     """A run, and what the lesson makes of it."""
 
     run: Run
-    outcome: Outcome
+    outcome: LessonOutcome
 
 
 class Started(msgspec.Struct, frozen=True):
@@ -230,7 +230,7 @@ def _plainly(handler: _Handler) -> _Handler:
         except (CourseError, ChildFailed, RecordError) as error:
             raise web.HTTPUnprocessableEntity(text=f"{error}\n") from error
         except TimeoutError as error:
-            text = f"the run was not ready within {PATIENCE_S:.0f} s; try again\n"
+            text = f"the run was not ready within {TIMEOUT_S:.0f} s; try again\n"
             raise web.HTTPServiceUnavailable(text=text) from error
         except KubeError as error:
             raise web.HTTPServiceUnavailable(text=f"{error}; try again\n") from error

@@ -11,7 +11,7 @@ from aiohttp import web
 
 from faultlab.contract.observatory import Difference, Differences
 from faultlab_operator.http.artifacts import is_name
-from faultlab_operator.http.observatory.child import PATIENCE_S, ChildFailed, output_of
+from faultlab_operator.http.observatory.child import TIMEOUT_S, ChildFailed, output_of
 from faultlab_operator.replay.proofs import proofs
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import RUN_FILE, read_verdict
@@ -93,7 +93,7 @@ async def _build_replay(directory: Path) -> bytes:
         return await output_of("faultlab_operator.replay.playback", str(directory))
     except TimeoutError as error:
         raise web.HTTPServiceUnavailable(
-            text=f"the replay was not ready within {PATIENCE_S:.0f} s; the run's files are at artifacts/\n"
+            text=f"the replay was not ready within {TIMEOUT_S:.0f} s; the run's files are at artifacts/\n"
         ) from error
     except ChildFailed as error:
         raise web.HTTPUnprocessableEntity(text=f"the run cannot be replayed: {error}\n") from error

@@ -28,7 +28,7 @@ log = logging.getLogger(__name__)
 
 TOGETHER_S: Final = 0.02
 """The delay for batching changes, since an election causes many."""
-PATIENCE_MS: Final = 1500
+TIMEOUT_MS: Final = 1500
 """How long a tick waits for the loads' counts."""
 _AT_WORK: Final = ("running", "finishing")
 _NO_LOG: Final = LogEnds()
@@ -153,10 +153,10 @@ class Watcher:
             self._throughputs.setdefault(load, Throughput()).add_status(status, now_ms)
         running = {load: self._throughputs[load] for load, each in statuses.items() if each.phase in _AT_WORK}
         over_ms = tick_before(now_ms)
-        self._ticked_ms = max(self._ticked_ms, over_ms - 2 * PATIENCE_MS)
+        self._ticked_ms = max(self._ticked_ms, over_ms - 2 * TIMEOUT_MS)
         while self._ticked_ms < over_ms:
             end_ms = self._ticked_ms + TICK_MS
-            if end_ms > now_ms - PATIENCE_MS and not all(
+            if end_ms > now_ms - TIMEOUT_MS and not all(
                 throughput.knows(end_ms) for throughput in running.values()
             ):
                 break

@@ -19,7 +19,7 @@ from faultlab_operator.judge.checks.of_systems import INCOMPLETE
 from faultlab_operator.judge.checks.outcomes import as_record
 from faultlab_operator.judge.linearizability import as_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.systems.checks import Check, Outcome, Violation
+from faultlab_operator.systems.checks import Check, CheckOutcome, Violation
 from faultlab_operator.systems.damage import counted_damage, onsets
 
 NO_OVERLAP: Final = (
@@ -34,7 +34,7 @@ class OfPattern(NamedTuple):
     """Decides a check by the transactions of one pattern."""
 
     pattern: Pattern
-    run: Callable[[Sequence[Group]], Outcome]
+    run: Callable[[Sequence[Group]], CheckOutcome]
     cycle: str
     """The name of the cycle through the transactions of a proof."""
     edges: tuple[tuple[str, str], ...]
@@ -82,7 +82,7 @@ def _overwritten(group: Group) -> list[Operation]:
     return [each for each in deposits if _steps(each, "append")[0] not in kept]
 
 
-def _lost_updates(groups: Sequence[Group]) -> Outcome:
+def _lost_updates(groups: Sequence[Group]) -> CheckOutcome:
     """Of the deposits that read the same list and wrote it back, the account can keep only one."""
     rivals: dict[tuple[str | None, tuple[str, ...]], list[Operation]] = defaultdict(list)
     for deposit in (each for group in groups for each in group if _steps(each, "append")):
@@ -93,7 +93,7 @@ def _lost_updates(groups: Sequence[Group]) -> Outcome:
     amount = len(lost) * ENTRY_DOLLARS
     figures = (Figure("moneyVanished", "Money that vanished", amount, "dollars", harm=True),)
     if not clashes:
-        return Outcome(at_risk(groups, writers=2), figures=figures)
+        return CheckOutcome(at_risk(groups, writers=2), figures=figures)
     first, second, *_ = clashes[0]
     message = (
         f"at {seconds(second.start)} two deposits both read a balance of "
@@ -102,16 +102,16 @@ def _lost_updates(groups: Sequence[Group]) -> Outcome:
     )
     clause = f"{dollars(amount)} vanished when deposits overwrote each other"
     damage = Damage(amount, "dollars", clause, onsets(each.start for each in lost))
-    return Outcome(at_risk(groups, writers=2), Violation(message, (first, second), damage), figures)
+    return CheckOutcome(at_risk(groups, writers=2), Violation(message, (first, second), damage), figures)
 
 
-def _read_skews(groups: Sequence[Group]) -> Outcome:
+def _read_skews(groups: Sequence[Group]) -> CheckOutcome:
     """Every transfer adds one debit and one credit, so an audit must find as many of each."""
     audits = [each for group in groups for each in group if not each.is_write and each.outcome == "ok"]
     skewed = [audit for audit in audits if len({len(entries) for entries in _steps(audit, "r")}) > 1]
     figures = (Figure("auditsWrong", "Audits that did not add up", len(skewed), harm=True),)
     if not skewed:
-        return Outcome(at_risk(groups, writers=1), figures=figures)
+        return CheckOutcome(at_risk(groups, writers=1), figures=figures)
     audit = min(skewed, key=lambda each: each.start)
     debits, credited = _steps(audit, "r")
     halves = {*debits[len(credited) :], *credited[len(debits) :]}
@@ -122,10 +122,10 @@ def _read_skews(groups: Sequence[Group]) -> Outcome:
     )
     saw = "saw a transfer half done"
     damage = counted_damage(len(skewed), f"audit {saw}", f"audits {saw}", (each.start for each in skewed))
-    return Outcome(at_risk(groups, writers=1), Violation(message, (audit, *transfers), damage), figures)
+    return CheckOutcome(at_risk(groups, writers=1), Violation(message, (audit, *transfers), damage), figures)
 
 
-def _write_skews(groups: Sequence[Group]) -> Outcome:
+def _write_skews(groups: Sequence[Group]) -> CheckOutcome:
     """A doctor leaves only after reading that nobody has, so at most one of them may."""
     shifts = []
     for group in groups:
@@ -134,7 +134,7 @@ def _write_skews(groups: Sequence[Group]) -> Outcome:
             shifts.append(list(leaves.values()))
     figures = (Figure("shiftsUncovered", "Shifts without a doctor", len(shifts), harm=True),)
     if not shifts:
-        return Outcome(at_risk(groups, writers=2), figures=figures)
+        return CheckOutcome(at_risk(groups, writers=2), figures=figures)
     first, second = shifts[0]
     message = (
         f"at {seconds(second.start)} Alice and Bob each read that the other was on call in {first.key}, "
@@ -143,10 +143,10 @@ def _write_skews(groups: Sequence[Group]) -> Outcome:
     left = "left without a doctor on call"
     starts_ns = (shift[1].start for shift in shifts)
     damage = counted_damage(len(shifts), f"shift was {left}", f"shifts were {left}", starts_ns)
-    return Outcome(at_risk(groups, writers=2), Violation(message, (first, second), damage), figures)
+    return CheckOutcome(at_risk(groups, writers=2), Violation(message, (first, second), damage), figures)
 
 
-def _long_forks(groups: Sequence[Group]) -> Outcome:
+def _long_forks(groups: Sequence[Group]) -> CheckOutcome:
     """Compares every two different snapshots of a group."""
     forks: list[tuple[Operation, ...]] = []
     checked = 0
@@ -162,7 +162,7 @@ def _long_forks(groups: Sequence[Group]) -> Outcome:
                 forks.append(tuple(filter(None, proof)))
     figures = (Figure("longForks", "Pairs of snapshots that disagree", len(forks), harm=True),)
     if not forks:
-        return Outcome(checked, figures=figures)
+        return CheckOutcome(checked, figures=figures)
     first, second = (each for each in forks[0] if not each.is_write)
     message = (
         f"at {seconds(second.start)} a reader at {first.last_member} saw one commit without another, and a "
@@ -170,7 +170,7 @@ def _long_forks(groups: Sequence[Group]) -> Outcome:
     )
     how = "of snapshots disagreed on the order of two commits"
     damage = counted_damage(len(forks), f"pair {how}", f"pairs {how}", (fork[-1].start for fork in forks))
-    return Outcome(checked, Violation(message, forks[0], damage), figures)
+    return CheckOutcome(checked, Violation(message, forks[0], damage), figures)
 
 
 ISOLATION: Final = {

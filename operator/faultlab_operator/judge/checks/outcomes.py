@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.common.formatting import counted
-from faultlab_operator.systems.checks import Outcome
+from faultlab_operator.systems.checks import CheckOutcome
 
 _NOTHING: Final = {
     "event": "no member reported an event to compare",
@@ -12,7 +12,7 @@ _NOTHING: Final = {
 }
 
 
-def as_record(name: str, outcome: Outcome, elapsed_ms: float, noun: str, evidence: Any) -> CheckRecord:
+def as_record(name: str, outcome: CheckOutcome, elapsed_ms: float, noun: str, evidence: Any) -> CheckRecord:
     """`noun` is what the check looked at, and `evidence` the serialized proof of its violation."""
     checked, violation, figures = outcome.checked, outcome.violation, outcome.figures
     if violation is not None:

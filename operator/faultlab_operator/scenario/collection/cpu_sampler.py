@@ -18,7 +18,7 @@ from faultlab_operator.runs.record import CpuReading, MachineCpu
 log = logging.getLogger(__name__)
 
 INTERVAL_S: Final = 1.0
-PATIENCE_MS: Final = 3000
+TIMEOUT_MS: Final = 3000
 """A machine that is too busy to answer at once is the one to measure."""
 MOST_READINGS: Final = 3600
 """For each machine. Beyond that every other one is dropped."""
@@ -120,7 +120,7 @@ class CpuSampler:
 
 async def _read(agents: Agents, node: str, pods: list[PodRef]) -> CpuCounters | None:
     try:
-        return await agents.post(node, "/v1/cpu", ReadCpu(tuple(pods)), CpuCounters, PATIENCE_MS)
+        return await agents.post(node, "/v1/cpu", ReadCpu(tuple(pods)), CpuCounters, TIMEOUT_MS)
     except AgentError as error:
         log.debug("no CPU counters: %s", error)
         return None

@@ -9,7 +9,7 @@ from faultlab.contract.facts.byzantine import Acceptance, Decision, ProvenLie
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent, TableRecord
 from faultlab_operator.common.formatting import counted, names
-from faultlab_operator.systems.checks import Outcome, Violation
+from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
 
 _Facts = TypeVar("_Facts", bound=Facts)
@@ -54,13 +54,13 @@ def _camps(events: Sequence[RunEvent]) -> list[_Camp]:
     return [_Camp(value, decisions) for value, decisions in by_value.items()]
 
 
-def honest_members_agree(events: Sequence[RunEvent]) -> Outcome:
+def honest_members_agree(events: Sequence[RunEvent]) -> CheckOutcome:
     """Two `Decided` with different values, from members that never lied."""
     camps = _camps(events)
     decided = [event for camp in camps for event, _ in camp.decisions]
     figures = (Figure("valuesDecided", "Values that honest members decided", len(camps)),)
     if len(camps) < 2:
-        return Outcome(len(decided), figures=figures)
+        return CheckOutcome(len(decided), figures=figures)
     members = len({event.subject for event in decided})
     clause = f"{counted(members, 'honest member')} decided {len(camps)} different values"
     # The first value to be decided is no damage yet; each further one is.
@@ -71,7 +71,7 @@ def honest_members_agree(events: Sequence[RunEvent]) -> Outcome:
         [camp.decisions[0][0] for camp in camps],
         Damage(len(camps), "count", clause, tuple(firsts_ns[1:])),
     )
-    return Outcome(len(decided), violation, figures)
+    return CheckOutcome(len(decided), violation, figures)
 
 
 def account(run: SystemRun) -> ReportSection:

@@ -16,7 +16,7 @@ from faultlab_operator.systems.contract import (
     Workload,
 )
 from faultlab_operator.systems.existing.failovers import account
-from faultlab_operator.systems.existing.problem import PATIENCE_S
+from faultlab_operator.systems.existing.problem import TIMEOUT_S
 from faultlab_operator.systems.existing.resource import PORTS, ExistingSystem
 
 if TYPE_CHECKING:
@@ -107,7 +107,7 @@ SYSTEM: Final = System(
         members=_members,
         places=_places,
         workloads=_workloads,
-        patience_s=PATIENCE_S,
+        patience_s=TIMEOUT_S,
         voters=lambda members, spec: members if spec.get("speaks", "etcd") == "etcd" else (),
         selects=_selects,
         client_port=_client_port,

@@ -25,7 +25,7 @@ from faultlab_operator.systems.existing.selection import (
 )
 
 ACCEPTED: Final = "Accepted"
-PATIENCE: Final = timedelta(seconds=3)
+TIMEOUT: Final = timedelta(seconds=3)
 """The grace period before a problem with something new counts as an error."""
 MOST_NAMED: Final = 8
 """The most members that one message names."""
@@ -160,7 +160,7 @@ def _accepted(
 
 
 def _is_new(since: str | None, now: datetime) -> bool:
-    return bool(since) and now - parse_rfc3339(str(since)) < PATIENCE
+    return bool(since) and now - parse_rfc3339(str(since)) < TIMEOUT
 
 
 def _serve(members: Sequence[ExternalMemberStatus], leader: str | None) -> ConditionValue:
@@ -238,7 +238,7 @@ def _conditions(
         conditions = set_condition(
             conditions, kind, status, reason, message, generation=system.metadata.generation, now=now
         )
-    # A run's patience with a problem counts from this time, which an earlier problem must not use up.
+    # A run's timeout for a problem counts from this time, which an earlier problem must not use up.
     before = _condition(system.status)
     for each in conditions:
         if each.type == ACCEPTED and each.status != "True" and before and before.reason != each.reason:

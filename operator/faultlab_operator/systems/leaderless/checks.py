@@ -7,7 +7,7 @@ from faultlab.contract.lesson import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab.history.table import map_keys
 from faultlab_operator.common.formatting import counted, seconds
-from faultlab_operator.systems.checks import Check, OfHistory, Outcome, Violation
+from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
 
 Pair = tuple[Operation, Operation]
@@ -49,12 +49,12 @@ def regressions(run: SystemRun) -> tuple[int, list[Pair]]:
     return _search(run, _regressions)
 
 
-def reads_never_go_back(run: SystemRun) -> Outcome:
+def reads_never_go_back(run: SystemRun) -> CheckOutcome:
     """Compares the reads of all clients by version, which only last-writer-wins reports."""
     checked, pairs = regressions(run)
     figures = (Figure("readsWentBack", "Reads that went back", len(pairs), harm=True),) if checked else ()
     if not pairs:
-        return Outcome(checked, figures=figures)
+        return CheckOutcome(checked, figures=figures)
     first, second = pairs[0]
     clause = f"{counted(len(pairs), 'read')} went back to an older value"
     message = (
@@ -62,7 +62,7 @@ def reads_never_go_back(run: SystemRun) -> Outcome:
         f"and afterwards {second.last_member} the older {second.result!r}"
     )
     damage = Damage(len(pairs), "count", clause, tuple(read.start for _, read in pairs))
-    return Outcome(checked, Violation(message, pairs[0], damage), figures)
+    return CheckOutcome(checked, Violation(message, pairs[0], damage), figures)
 
 
 def _resurrections(operations: Sequence[Operation]) -> tuple[int, list[Pair]]:
@@ -88,7 +88,7 @@ def resurrections(run: SystemRun) -> tuple[int, list[Pair]]:
     return _search(run, _resurrections)
 
 
-def deletes_kept(run: SystemRun) -> Outcome:
+def deletes_kept(run: SystemRun) -> CheckOutcome:
     """Counts keys. The damage begins with the delete that a copy missed, not with the read that shows it."""
     checked, pairs = resurrections(run)
     undone: dict[str | None, int] = {}
@@ -96,7 +96,7 @@ def deletes_kept(run: SystemRun) -> Outcome:
         undone.setdefault(delete.key, delete.start)
     figures = (Figure("deletedKeysReturned", "Deleted keys that came back", len(undone), harm=True),)
     if not pairs:
-        return Outcome(checked, figures=figures if checked else ())
+        return CheckOutcome(checked, figures=figures if checked else ())
     delete, read = pairs[0]
     clause = f"{counted(len(undone), 'deleted key')} came back"
     message = (
@@ -104,7 +104,7 @@ def deletes_kept(run: SystemRun) -> Outcome:
         f"{read.last_member} returned its old value {read.result!r}"
     )
     damage = Damage(len(undone), "count", clause, tuple(sorted(undone.values())))
-    return Outcome(checked, Violation(message, pairs[0], damage), figures)
+    return CheckOutcome(checked, Violation(message, pairs[0], damage), figures)
 
 
 CHECKS: Final = (

@@ -20,7 +20,7 @@ from faultlab.history.events import Event, HistoryError
 from faultlab.history.operations import Operation, pair_events
 from faultlab_operator.common.formatting import counted, duration, times
 from faultlab_operator.common.times import NS_PER_MS
-from faultlab_operator.systems.checks import Outcome, Violation
+from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import Judge
 from faultlab_operator.systems.locks.contents import lower_token
 from faultlab_operator.systems.locks.figures import accepted_figure, refused_figure, two_holders_figure
@@ -43,12 +43,12 @@ def backend_of(event: RunEvent) -> str | None:
     return None if about is None else about.lock
 
 
-def mutual_exclusion(events: Sequence[RunEvent]) -> Outcome:
+def mutual_exclusion(events: Sequence[RunEvent]) -> CheckOutcome:
     """`Overlap`: somebody entered while another could still rely on its lease. `events` are of one lock."""
     checked = sum(event.type in (OVERLAP, STALE_WRITE) for event in events)
     began = [(event, two) for event, two in with_facts(events, TwoHolders) if event.type == OVERLAP]
     if not began:
-        return Outcome(checked)
+        return CheckOutcome(checked)
     first, offending = began[0][1], [event for event, _ in began]
     lock = first.lock
     clause = f"{lock} had two holders at once"
@@ -66,7 +66,7 @@ def mutual_exclusion(events: Sequence[RunEvent]) -> Outcome:
         f"{first.inside} was inside with a valid lease"
     )
     damage = Damage(len(began), "count", clause, tuple(onsets_ns))
-    return Outcome(checked, Violation(message, offending, damage), tuple(figures))
+    return CheckOutcome(checked, Violation(message, offending, damage), tuple(figures))
 
 
 def _longest_overlap_ns(
@@ -85,15 +85,15 @@ def _longest_overlap_ns(
     return longest_ns
 
 
-def stale_writes_refused(events: Sequence[RunEvent]) -> Outcome:
+def stale_writes_refused(events: Sequence[RunEvent]) -> CheckOutcome:
     """`StaleWrite` that the register took which compares tokens. `events` are of one lock."""
     late = list(with_facts(events, LateWrite))
     if not late:
-        return Outcome(0)
+        return CheckOutcome(0)
     accepted = [(event, write) for event, write in late if write.accepted]
     lock, refused = late[0][1].lock, len(late) - len(accepted)
     if not accepted:
-        return Outcome(len(late), figures=(refused_figure(lock, refused),))
+        return CheckOutcome(len(late), figures=(refused_figure(lock, refused),))
     first, evidence = accepted[0][1], evidence_of(events)
     message = (
         f"{lock} let an earlier holder write after a later one had entered, {times(len(accepted))}; first: "
@@ -108,7 +108,7 @@ def stale_writes_refused(events: Sequence[RunEvent]) -> Outcome:
     clause = f"{lock} accepted {counted(len(accepted), 'write')} from a holder that had lost the lock"
     damage = Damage(len(accepted), "count", clause, tuple(sorted(onsets_ns)))
     violation = Violation(message, [event for event, _ in accepted], damage)
-    return Outcome(len(late), violation, (accepted_figure(lock, len(accepted)),))
+    return CheckOutcome(len(late), violation, (accepted_figure(lock, len(accepted)),))
 
 
 def held_in_turn(history: Sequence[Event], judge: Judge) -> CheckRecord:

@@ -11,7 +11,7 @@ from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import TableRecord
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import counted, names, seconds
-from faultlab_operator.systems.checks import Outcome, Violation
+from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.contract import ReportSection, SystemRun
 from faultlab_operator.systems.multileader.conflicts import Fate, Resolution, fates
 from faultlab_operator.systems.multileader.counters import Counters, final_counters
@@ -54,19 +54,19 @@ def account(run: SystemRun) -> ReportSection:
     )
 
 
-def no_conflicts(run: SystemRun) -> Outcome:
+def no_conflicts(run: SystemRun) -> CheckOutcome:
     """The proof is the first conflicting writes to one key."""
     found, writes = _fates(run), sum(op.is_write and op.outcome == "ok" for op in run.operations)
     figures = (Figure("writesConflicted", "Conflicting writes", len(found), harm=True),)
     if not found:
-        return Outcome(writes, figures=figures)
+        return CheckOutcome(writes, figures=figures)
     operations = _operations(run, found)
     first = [fate for fate in found if fate.write.key == found[0].write.key][:4]
     proof = list(_operations(run, first).values())
     onsets = sorted(op.start for fate in found if (op := operations.get(fate.write.timestamp)))
     damage = Damage(len(found), "count", _conflicted(found), tuple(onsets))
     message = f"{damage.clause}; the first was to {found[0].write.key} at {found[0].write.site}"
-    return Outcome(writes, Violation(message, proof, damage), figures)
+    return CheckOutcome(writes, Violation(message, proof, damage), figures)
 
 
 def _fates(run: SystemRun) -> list[Fate]:

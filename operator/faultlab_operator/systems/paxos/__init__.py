@@ -8,7 +8,7 @@ from faultlab.contract.facts.common import ChosenValue
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent
 from faultlab_operator.children.group import Plan
-from faultlab_operator.systems.checks import Check, Invariant, Outcome, Violation
+from faultlab_operator.systems.checks import Check, CheckOutcome, Invariant, Violation
 from faultlab_operator.systems.contract import Checks, Display, ReportSection, SystemRun
 from faultlab_operator.systems.damage import onsets
 from faultlab_operator.systems.group import group_system
@@ -20,14 +20,14 @@ def _plan(spec: PaxosGroupSpec) -> Plan:
     return Plan("paxos", roles, "acceptor", None if spec.testing is None else spec.testing.break_rule)
 
 
-def single_value_chosen(events: Sequence[RunEvent]) -> Outcome:
+def single_value_chosen(events: Sequence[RunEvent]) -> CheckOutcome:
     """Two `ValueChosen` with different values, from any members."""
     learned = list(with_facts(events, ChosenValue))
     by_value: dict[str, RunEvent] = {}
     for event, chosen in learned:
         by_value.setdefault(chosen.value, event)
     if len(by_value) < 2:
-        return Outcome(len(learned))
+        return CheckOutcome(len(learned))
     (one, first), (other, second), *others = by_value.items()
     message = f"{first.subject} has learned {one!r}, and {second.subject} {other!r}"
     more = f" (and {len(others)} more were learned)" if others else ""
@@ -35,7 +35,7 @@ def single_value_chosen(events: Sequence[RunEvent]) -> Outcome:
         len(by_value), "count", f"{len(by_value)} different values were chosen", onsets([second.time_ns])
     )
     violation = Violation(f"more than one value was chosen: {message}{more}", [first, second], damage)
-    return Outcome(len(learned), violation, (Figure("valuesChosen", "Values chosen", len(by_value)),))
+    return CheckOutcome(len(learned), violation, (Figure("valuesChosen", "Values chosen", len(by_value)),))
 
 
 def _account(run: SystemRun) -> ReportSection:

@@ -9,7 +9,7 @@ from faultlab.contract.lesson import Damage, Figure
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import counted, duration, names, seconds
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
-from faultlab_operator.systems.checks import Check, OfHistory, Outcome, Violation
+from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.postgres.leaders import Split, split_ns, splits
 
@@ -61,7 +61,7 @@ def diverged(run: SystemRun) -> dict[str, list[Operation]]:
     return lacking if len(lacking) > 1 and any(lacking.values()) else {}
 
 
-def single_leader(run: SystemRun) -> Outcome:
+def single_leader(run: SystemRun) -> CheckOutcome:
     """The damage is the time with two leaders; it begins with each write that the replaced one took."""
     writes, found, lacking = acknowledged(run), splits(run), diverged(run)
     deposed = sorted((write for split in found for write in split.writes), key=lambda write: write.start)
@@ -76,7 +76,7 @@ def single_leader(run: SystemRun) -> Outcome:
             0, Figure("writesDiverged", "Writes that differ between leaders", len(apart), harm=True)
         )
     if not found:
-        return Outcome(len(writes), figures=tuple(figures) if writes else ())
+        return CheckOutcome(len(writes), figures=tuple(figures) if writes else ())
     message = (
         f"{counted(len(deposed), 'write')} went to a leader that had been replaced; at "
         f"{seconds(deposed[0].start)} {found[0].leader} acknowledged one although {found[0].successor} had "
@@ -84,7 +84,7 @@ def single_leader(run: SystemRun) -> Outcome:
     )
     clause = _split_clause(found, writes, lacking)
     damage = Damage(length_ms, "ms", clause, tuple(write.start for write in deposed))
-    return Outcome(len(writes), Violation(message, deposed, damage), tuple(figures))
+    return CheckOutcome(len(writes), Violation(message, deposed, damage), tuple(figures))
 
 
 def _split_clause(found: list[Split], writes: list[Operation], lacking: dict[str, list[Operation]]) -> str:
@@ -113,13 +113,13 @@ def read_then_lost(run: SystemRun) -> list[tuple[Operation, Operation]]:
     return sorted(pairs, key=lambda pair: (pair[1].start, pair[0].start))
 
 
-def observed_writes_kept(run: SystemRun) -> Outcome:
+def observed_writes_kept(run: SystemRun) -> CheckOutcome:
     """Judges appends only: a register's later writes hide its earlier ones."""
     checked = sum(len(values) for lists in final_lists(run).values() for values in lists.values())
     pairs = read_then_lost(run)
     figures = (Figure("observedWritesLost", "Writes read and then lost", len(pairs), harm=True),)
     if not pairs:
-        return Outcome(checked, figures=figures if checked else ())
+        return CheckOutcome(checked, figures=figures if checked else ())
     write, read = pairs[0]
     clause = (
         f"{counted(len(pairs), 'write')} that clients had read {'was' if len(pairs) == 1 else 'were'} lost"
@@ -130,7 +130,7 @@ def observed_writes_kept(run: SystemRun) -> Outcome:
     )
     starts_ns = tuple(sorted(write.start for write, _ in pairs))
     damage = Damage(len(pairs), "count", clause, starts_ns, may_precede_fault=True)
-    return Outcome(checked, Violation(message, [op for pair in pairs for op in pair], damage), figures)
+    return CheckOutcome(checked, Violation(message, [op for pair in pairs for op in pair], damage), figures)
 
 
 class Stall(NamedTuple):
@@ -169,18 +169,18 @@ def _longest_wait(run: SystemRun) -> Stall | None:
     return max(stalls, key=lambda stall: stall.length_ns, default=None)
 
 
-def writes_never_stall(run: SystemRun) -> Outcome:
+def writes_never_stall(run: SystemRun) -> CheckOutcome:
     """The figure is the longest wait, however short."""
     checked, wait = sum(op.is_write for op in run.operations), _longest_wait(run)
     if wait is None:
-        return Outcome(checked)
+        return CheckOutcome(checked)
     length_ms, stalled = wait.length_ns / NS_PER_MS, wait.length_ns >= STALL_NS
     figures = (Figure("longestWriteWait", "Longest wait for a write", length_ms, "ms", harm=stalled),)
     if not stalled:
-        return Outcome(checked, figures=figures)
+        return CheckOutcome(checked, figures=figures)
     damage = Damage(length_ms, "ms", f"writes stalled for {duration(wait.length_ns)}", (wait.start_ns,))
     message = f"writes waited for {duration(wait.length_ns)}, from {seconds(wait.start_ns)} on"
-    return Outcome(checked, Violation(message, wait.writes, damage), figures)
+    return CheckOutcome(checked, Violation(message, wait.writes, damage), figures)
 
 
 def value_of(append: Operation) -> str:

@@ -22,7 +22,7 @@ _decode_membership = msgspec.json.Decoder(MembershipReply).decode
 _decode_transfer = msgspec.json.Decoder(TransferReply).decode
 
 
-def patience_s(election_timeout_s: float) -> float:
+def command_timeout_s(election_timeout_s: float) -> float:
     """How long an order may take: a leader that hands over gives that up after one and a half election
     timeouts."""
     return min(1.5 * election_timeout_s + 1.5, LONGEST_S)

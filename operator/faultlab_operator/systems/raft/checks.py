@@ -12,11 +12,11 @@ from typing import Final
 
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import RunEvent
-from faultlab_operator.systems.checks import Check, Invariant, Outcome, Violation
+from faultlab_operator.systems.checks import Check, CheckOutcome, Invariant, Violation
 from faultlab_operator.systems.damage import counted_damage, onsets
 
 
-def election_safety(events: Sequence[RunEvent]) -> Outcome:
+def election_safety(events: Sequence[RunEvent]) -> CheckOutcome:
     """Two `LeaderElected` in one term by different members, or by one member in two lives.
 
     One without an incarnation is what the operator found when the run began; the member may have reported it
@@ -32,7 +32,7 @@ def election_safety(events: Sequence[RunEvent]) -> Outcome:
         (term, list(winners.values())) for term, winners in sorted(elected.items()) if _are_two(winners)
     ]
     if not offending:
-        return Outcome(count)
+        return CheckOutcome(count)
     term, winners = offending[0]
     names = " and ".join(sorted({str(event.subject) for event in winners}))
     message = f"two leaders were elected in term {term}: {names}"
@@ -41,7 +41,7 @@ def election_safety(events: Sequence[RunEvent]) -> Outcome:
     times_ns = (several[-1].time_ns for _, several in offending)
     damage = counted_damage(len(offending), "term had two leaders", "terms had two leaders", times_ns)
     proof = [event for _, several in offending for event in several]
-    return Outcome(
+    return CheckOutcome(
         count,
         Violation(message, proof, damage),
         (_figure("termsWithTwoLeaders", "Terms with two leaders", damage),),
@@ -59,7 +59,7 @@ def _are_two(winners: Collection[tuple[str | None, str | None]]) -> bool:
     return len(members) > 1 or len(lives) > 1
 
 
-def log_matching(events: Sequence[RunEvent]) -> Outcome:
+def log_matching(events: Sequence[RunEvent]) -> CheckOutcome:
     """Two `Applied` checkpoints at one index with different digests, or entries of different terms."""
     first_at: dict[int, RunEvent] = {}
     count = 0
@@ -76,12 +76,12 @@ def log_matching(events: Sequence[RunEvent]) -> Outcome:
             )
             logs = _different_logs(events)
             damage = Damage(logs, "count", f"members applied {logs} different logs", onsets([event.time_ns]))
-            return Outcome(
+            return CheckOutcome(
                 count,
                 Violation(message, [first, event], damage),
                 (_figure("differentLogs", "Different logs", damage),),
             )
-    return Outcome(count)
+    return CheckOutcome(count)
 
 
 def _different_logs(events: Sequence[RunEvent]) -> int:
@@ -93,15 +93,15 @@ def _different_logs(events: Sequence[RunEvent]) -> int:
     return max(map(len, by_index.values()))
 
 
-def member_invariants(events: Sequence[RunEvent]) -> Outcome:
+def member_invariants(events: Sequence[RunEvent]) -> CheckOutcome:
     """`InvariantViolated`, as members report it of themselves."""
     violated = [event for event in events if event.type == "InvariantViolated"]
     if not violated:
-        return Outcome(len(events))
+        return CheckOutcome(len(events))
     first = violated[0]
     members, reported = {event.subject for event in violated}, "reported a violated invariant"
     damage = counted_damage(len(members), f"member {reported}", f"members {reported}", [first.time_ns])
-    return Outcome(
+    return CheckOutcome(
         len(events),
         Violation(f"{first.subject} detected a broken invariant: {first.detail}", violated, damage),
     )

@@ -6,7 +6,7 @@ from typing import Final
 from faultlab.contract.lesson import Figure
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import counted
-from faultlab_operator.systems.checks import Check, OfHistory, Outcome, Violation
+from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import (
     ReportSection,
     SystemRun,
@@ -14,7 +14,7 @@ from faultlab_operator.systems.contract import (
 from faultlab_operator.systems.damage import counted_damage
 
 
-def counted_once(run: SystemRun) -> Outcome:
+def counted_once(run: SystemRun) -> CheckOutcome:
     """A counter cannot exceed the number of its increments that may have happened."""
     increments = Counter(op.key for op in run.operations if op.f == "incr" and op.outcome != "fail")
     highest: dict[str | None, Operation] = {}
@@ -28,17 +28,17 @@ def counted_once(run: SystemRun) -> Outcome:
         (Figure("incrementsRepeated", "Increments counted twice", excess, harm=True),) if checked else ()
     )
     if not too_high:
-        return Outcome(checked, figures=figures)
+        return CheckOutcome(checked, figures=figures)
     # An increment without an answer is allowed for above, although it may never have happened.
     is_lower_bound = any(op.f == "incr" and op.outcome == "info" for op in run.operations)
     damage = counted_damage(
         excess, "increment was counted twice", "increments were counted twice", at_least=is_lower_bound
     )
     message = f"the counters are {excess:,} too high after {counted(checked, 'increment')}"
-    return Outcome(checked, Violation(message, too_high, damage), figures)
+    return CheckOutcome(checked, Violation(message, too_high, damage), figures)
 
 
-def no_foreign_writes(run: SystemRun) -> Outcome:
+def no_foreign_writes(run: SystemRun) -> CheckOutcome:
     """A register holds only values that the load sent."""
     sent: dict[str | None, set[str]] = {}
     for op in run.operations:
@@ -54,11 +54,11 @@ def no_foreign_writes(run: SystemRun) -> Outcome:
         (Figure("foreignReads", "Reads of an outsider's value", len(foreign), harm=True),) if checked else ()
     )
     if not foreign:
-        return Outcome(checked, figures=figures)
+        return CheckOutcome(checked, figures=figures)
     what = "returned a value that no client of the load wrote"
     damage = counted_damage(len(foreign), f"read {what}", f"reads {what}", (op.start for op in foreign))
     message = f"{damage.clause}, such as {foreign[0].result[:40]!r}"
-    return Outcome(checked, Violation(message, foreign, damage), figures)
+    return CheckOutcome(checked, Violation(message, foreign, damage), figures)
 
 
 CLIENT_CHECKS: Final = (

@@ -24,7 +24,12 @@ from faultlab_operator.systems.raft.children import (
     raft_selector,
 )
 from faultlab_operator.systems.raft.elections import ElectionAnnouncer
-from faultlab_operator.systems.raft.membership import SETTLED, MembershipKeeper, Outcome, membership_events
+from faultlab_operator.systems.raft.membership import (
+    SETTLED,
+    MembershipKeeper,
+    MembershipResult,
+    membership_events,
+)
 from faultlab_operator.systems.raft.resource import RaftCluster
 from faultlab_operator.systems.raft.roller import Roller
 from faultlab_operator.systems.raft.rollout import observe_members
@@ -121,7 +126,7 @@ class RaftClusterReconciler:
         return await self._write_status(key, cluster, outcome, wanted_hash)
 
     async def _write_status(
-        self, key: Key, cluster: RaftCluster, outcome: Outcome, wanted_hash: str
+        self, key: Key, cluster: RaftCluster, outcome: MembershipResult, wanted_hash: str
     ) -> float:
         """Writes the status, posts Events for changes, and returns the requeue delay."""
         services = self._services
@@ -147,7 +152,7 @@ class RaftClusterReconciler:
         cluster.status.initial_replicas = cluster.spec.replicas if there is None else there
         await self._services.kube.patch_status(*key, cluster.status.wire(), uid=cluster.metadata.uid)
 
-    def _follow(self, key: Key, cluster: RaftCluster, outcome: Outcome) -> None:
+    def _follow(self, key: Key, cluster: RaftCluster, outcome: MembershipResult) -> None:
         names = member_names(key.name, outcome.membership.pods)
         follow_pods(self._services, key, names, self._pods(cluster), RaftStatus)
         self._announcer.watch(key)

@@ -10,7 +10,7 @@ from faultlab_operator.children.status_types import Announcement
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 from faultlab_operator.services import Services
-from faultlab_operator.systems.raft.admin_commands import hand_over, patience_s
+from faultlab_operator.systems.raft.admin_commands import command_timeout_s, hand_over
 from faultlab_operator.systems.raft.children import config_hash_of
 from faultlab_operator.systems.raft.resource import RaftCluster
 from faultlab_operator.systems.raft.rollout import Member, next_to_restart, observe_members, successor
@@ -74,7 +74,7 @@ class Roller:
         base = self._services.members.admin_url(key, leader.name)
         if to is None or base is None:
             return ""
-        timeout_s = patience_s(cluster.spec.election_timeout.ms / 1000)
+        timeout_s = command_timeout_s(cluster.spec.election_timeout.ms / 1000)
         try:
             proof = self._keys.proof(key)
             now_leads = await hand_over(self._services.http, base, proof, to.name, timeout_s)

@@ -12,7 +12,12 @@ from faultlab_operator.resources.base import Condition
 from faultlab_operator.systems.raft.children import raft_selector
 from faultlab_operator.systems.raft.membership.configuration import as_status, ids, names
 from faultlab_operator.systems.raft.membership.plan import INITIALIZED
-from faultlab_operator.systems.raft.membership.words import BLOCKED, SETTLED, Outcome, membership_condition
+from faultlab_operator.systems.raft.membership.words import (
+    BLOCKED,
+    SETTLED,
+    MembershipResult,
+    membership_condition,
+)
 from faultlab_operator.systems.raft.resource import MemberStatus, RaftCluster, RaftClusterStatus
 from faultlab_operator.systems.raft.rollout import Member, awaited
 from faultlab_operator.systems.raft.summary import Summary
@@ -26,7 +31,12 @@ STUCK: Final = "RolloutStuck"
 
 
 def cluster_status(
-    cluster: RaftCluster, summary: Summary, members: Sequence[Member], outcome: Outcome, *, now: datetime
+    cluster: RaftCluster,
+    summary: Summary,
+    members: Sequence[Member],
+    outcome: MembershipResult,
+    *,
+    now: datetime,
 ) -> RaftClusterStatus:
     """The whole status."""
     selector = ",".join(f"{label}={value}" for label, value in sorted(raft_selector(cluster).items()))

@@ -14,7 +14,7 @@ from typing import Any, Final, NamedTuple
 from faultlab.contract.facts import facts_of, with_facts
 from faultlab.contract.facts.sharding import GroupLed, Handover, LoadPicture
 from faultlab.contract.run import RunEvent
-from faultlab_operator.systems.checks import Outcome, Violation
+from faultlab_operator.systems.checks import CheckOutcome, Violation
 from faultlab_operator.systems.damage import counted_damage
 
 END: Final = b"\xff" * 4096
@@ -86,7 +86,7 @@ class _Lives:
         return later > STALE and self._latest_life[leader.subject] == leader.incarnation
 
 
-def single_owner(events: Sequence[RunEvent]) -> Outcome:
+def single_owner(events: Sequence[RunEvent]) -> CheckOutcome:
     """Two groups that owned one place at the same time."""
     reports, lives = _handovers(events), _Lives(events)
     for group in _by_place(reports):
@@ -96,8 +96,8 @@ def single_owner(events: Sequence[RunEvent]) -> Outcome:
             proof, clause = [each.event for each in found], "range of keys belonged to two groups at once"
             onset_ns = max(event.time_ns or 0 for event in proof)
             damage = counted_damage(1, clause, clause, [onset_ns], at_least=True)
-            return Outcome(len(reports), Violation(_describe(*found), proof, damage))
-    return Outcome(len(reports))
+            return CheckOutcome(len(reports), Violation(_describe(*found), proof, damage))
+    return CheckOutcome(len(reports))
 
 
 def _handovers(events: Sequence[RunEvent]) -> list[_Report]:

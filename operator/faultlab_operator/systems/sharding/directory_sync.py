@@ -34,7 +34,7 @@ _FORBIDDEN: Final = 403
 """The HTTP status for a request that was authenticated with the wrong key."""
 
 
-class Outcome(NamedTuple):
+class SyncResult(NamedTuple):
     """The result of applying the settings, and the desired number of pods."""
 
     settled: ConditionValue
@@ -62,12 +62,12 @@ class SettingsKeeper:
         self._reached.pop(key, None)
         self._cleared.pop(key, None)
 
-    async def settle(self, key: Key, store: ShardedStore, pods_now: int | None) -> Outcome:
+    async def settle(self, key: Key, store: ShardedStore, pods_now: int | None) -> SyncResult:
         """Sends the desired settings to the directory's leader, unless recently confirmed. `pods_now`: the
         StatefulSet's replicas; None where there is none yet. Raises KubeError."""
         wanted = store.spec.nodes
         if pods_now is None:
-            return Outcome((False, "Starting", "the nodes do not exist yet"), wanted)
+            return SyncResult((False, "Starting", "the nodes do not exist yet"), wanted)
         settled = await self._sync(key, store)
         known = 1 + max((number_of(node.name) for node in store.status.nodes), default=-1)
         pods = wanted if settled[0] else max(wanted, pods_now, known)
@@ -75,8 +75,8 @@ class SettingsKeeper:
         clear = await self._clear_volumes(key, store, max(pods_now, known) if grows else pods)
         if grows and not clear:
             waits = "volumes of nodes that were removed must be deleted first: new nodes start empty"
-            return Outcome((False, SCALING_UP, waits), pods_now)
-        return Outcome(settled, pods)
+            return SyncResult((False, SCALING_UP, waits), pods_now)
+        return SyncResult(settled, pods)
 
     async def _sync(self, key: Key, store: ShardedStore) -> ConditionValue:
         views, wanted = self._services.members.statuses(key), store.spec.nodes

@@ -8,7 +8,7 @@ from faultlab.checker.books import BOOKS, Problem
 from faultlab.contract.shop import short
 from faultlab.history.operations import Operation
 from faultlab_operator.common.formatting import counted, duration, seconds
-from faultlab_operator.systems.checks import Check, OfHistory, Outcome, Violation
+from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import SystemRun
 from faultlab_operator.systems.shop import damage, sightings
 from faultlab_operator.systems.shop.damage import Cost
@@ -16,20 +16,20 @@ from faultlab_operator.systems.shop.history import RULES, ShopRun
 from faultlab_operator.systems.shop.onsets import onsets
 
 
-def _violated(checked: int, message: str, proof: Sequence[Operation], cost: Cost) -> Outcome:
-    return Outcome(checked, Violation(message, proof, cost.damage), cost.figures)
+def _violated(checked: int, message: str, proof: Sequence[Operation], cost: Cost) -> CheckOutcome:
+    return CheckOutcome(checked, Violation(message, proof, cost.damage), cost.figures)
 
 
-def _held(checked: int, cost: Cost) -> Outcome:
+def _held(checked: int, cost: Cost) -> CheckOutcome:
     """A zero is only worth stating if something could have raised it."""
-    return Outcome(checked, figures=cost.figures if checked else ())
+    return CheckOutcome(checked, figures=cost.figures if checked else ())
 
 
-def _not_audited(shop: ShopRun) -> Outcome:
-    return Outcome(0, undecided=shop.why_not_audited() if shop.placements else "")
+def _not_audited(shop: ShopRun) -> CheckOutcome:
+    return CheckOutcome(0, undecided=shop.why_not_audited() if shop.placements else "")
 
 
-def _audit(rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: SystemRun) -> Outcome:
+def _audit(rules: Sequence[str], measure: Callable[[ShopRun], Cost], run: SystemRun) -> CheckOutcome:
     """One customer's books prove a violation. A pass needs everybody's."""
     shop = ShopRun(run)
     broken = next((name for name in rules if shop.problems[name]), None)
@@ -59,13 +59,13 @@ def _one_rule(name: str) -> OfHistory:
     return OfHistory(partial(_audit, [name], damage.OF_BOOKS[name]))
 
 
-def _read_models(rule: str, measure: Callable[[ShopRun], Cost], run: SystemRun) -> Outcome:
+def _read_models(rule: str, measure: Callable[[ShopRun], Cost], run: SystemRun) -> CheckOutcome:
     if run.settings.get("readModel") is None:
-        return Outcome(0, undecided="the shop has no readModel")
+        return CheckOutcome(0, undecided="the shop has no readModel")
     return _audit([rule], measure, run)
 
 
-def _orders_isolated(run: SystemRun) -> Outcome:
+def _orders_isolated(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
     for read, order in sightings.half_done_reads(shop):
         text = f"at {seconds(read.start)} a customer saw {short(order)} as only {read.result[order]}"
@@ -73,7 +73,7 @@ def _orders_isolated(run: SystemRun) -> Outcome:
     return _held(len(shop.reads), damage.half_done(shop))
 
 
-def _progress_known(run: SystemRun) -> Outcome:
+def _progress_known(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
     cost = damage.progress_unknown(shop)
     worst = max(sightings.uninformed_reads(shop), key=lambda found: found[2], default=None)
@@ -84,7 +84,7 @@ def _progress_known(run: SystemRun) -> Outcome:
     return _violated(len(shop.reads), text, [read], cost)
 
 
-def _no_lock_timeouts(run: SystemRun) -> Outcome:
+def _no_lock_timeouts(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
     waited, count = sightings.blocked(shop), len(shop.placements) + len(shop.cancellations)
     if not waited:
@@ -94,7 +94,7 @@ def _no_lock_timeouts(run: SystemRun) -> Outcome:
     return _violated(count, text, waited, damage.blocked(shop))
 
 
-def _own_orders_seen(run: SystemRun) -> Outcome:
+def _own_orders_seen(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
     count, cost = sum(bool(read.value) for read in shop.reads), damage.own_order_missing(shop)
     missing = sightings.forgetful_reads(shop)
@@ -107,7 +107,7 @@ def _own_orders_seen(run: SystemRun) -> Outcome:
     return _violated(count, text, [placed, read], cost)
 
 
-def _replays_agree(run: SystemRun) -> Outcome:
+def _replays_agree(run: SystemRun) -> CheckOutcome:
     shop = ShopRun(run)
     pairs, cost = list(sightings.replayed(shop)), damage.differing_replays(shop)
     for original, replay in pairs:

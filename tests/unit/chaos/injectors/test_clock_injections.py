@@ -21,7 +21,7 @@ from faultlab_chaos.injectors.clock import old_go, placement, probe, shifting
 from faultlab_chaos.injectors.clock.injector import ClockInjector
 from faultlab_chaos.injectors.clock.probe import Clocks, Seen
 from faultlab_chaos.injectors.process.injector import ProcessInjector
-from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.architectures import NATIVE, UNSUPPORTED
 from faultlab_chaos.tracing.holds import Holder, state_of
@@ -204,7 +204,7 @@ def program(started: Callable[..., object]) -> Program:
 def injector(*processes: int) -> Iterator[ClockInjector]:
     pods = Pods()
     pods.processes = {f"demo-{i}": process for i, process in enumerate(processes)}
-    made = ClockInjector(pods, PATIENCE_S)  # type: ignore[arg-type]
+    made = ClockInjector(pods, TIMEOUT_S)  # type: ignore[arg-type]
     made.tidy()
     try:
         yield made
@@ -265,7 +265,7 @@ def test_where_only_a_tracer_may_write_code_pages_are_mapped_once_and_renewals_s
 @pytest.mark.usefixtures("strict_kernel")
 def test_mapping_pages_neither_wakes_a_paused_process_nor_loses_its_signals(program: Program) -> None:
     process = program.process.pid
-    pause = Holder(PATIENCE_S).hold(Container(POD.name, process, started_ticks(process)), 60_000)
+    pause = Holder(TIMEOUT_S).hold(Container(POD.name, process, started_ticks(process)), 60_000)
     try:
         program.process.send_signal(signal.SIGUSR1)
         with injector(process) as agent:
@@ -274,7 +274,7 @@ def test_mapping_pages_neither_wakes_a_paused_process_nor_loses_its_signals(prog
     finally:
         pause.end()
     assert pause._worker._process.returncode == 0, "a tracer that is killed may take a signal with it"
-    assert program.process.wait(PATIENCE_S) == -signal.SIGUSR1
+    assert program.process.wait(TIMEOUT_S) == -signal.SIGUSR1
 
 
 def test_a_process_survives_the_death_of_its_tracer_at_every_step_of_mapping(program: Program) -> None:
@@ -331,7 +331,7 @@ def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
     with injector(program.process.pid) as agent:
         agent.apply("lab", [drift])
         vdso = vdso_of(program.process.pid)
-        with Holder(PATIENCE_S).still(Container(POD.name, vdso.process, started_ticks(vdso.process))) as hold:
+        with Holder(TIMEOUT_S).still(Container(POD.name, vdso.process, started_ticks(vdso.process))) as hold:
             originals = placement.trampoline().originals
             hold.write(vdso.process, {vdso.address + at: code for at, code in originals.items()})
         assert one(agent.active()).message == "its wall clock is not shifted"
@@ -402,7 +402,7 @@ def test_a_frozen_clock_is_paused_also_for_what_the_container_starts_later(progr
 def test_a_container_that_a_pause_has_hold_of_is_shifted_through_it(program: Program, mark: bool) -> None:
     pods = Pods()
     pods.processes = {POD.name: program.process.pid}
-    pause = ProcessInjector(pods, PATIENCE_S)  # type: ignore[arg-type]
+    pause = ProcessInjector(pods, TIMEOUT_S)  # type: ignore[arg-type]
     with injector(program.process.pid) as agent:
         pause.apply("lab", [ProcessInjection("p", 60_000, held=(POD,), mark=mark)])
         assert one(agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])).applied
@@ -456,7 +456,7 @@ def test_redis_sees_the_shifted_time_and_expires_keys_by_it(
     command = [executable(REDIS), "--port", "0", "--unixsocket", str(path), "--save", ""]
     server = started(subprocess.Popen(command, stdout=subprocess.DEVNULL, cwd=tmp_path))
     client = redis.Redis(unix_socket_path=str(path))
-    deadline = time.monotonic() + 2 * PATIENCE_S
+    deadline = time.monotonic() + 2 * TIMEOUT_S
     while not path.exists():
         assert time.monotonic() < deadline
         time.sleep(0.01)

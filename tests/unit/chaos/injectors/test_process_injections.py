@@ -17,7 +17,7 @@ from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.contract.wire import InjectionState, PodRef, ProcessInjection
 from faultlab_chaos.errors import ContainerNotFound
 from faultlab_chaos.injectors.process.injector import ProcessInjector
-from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import started_ticks, threads_of
 
@@ -80,14 +80,14 @@ def with_suppress_kill(process: int) -> None:
 
 @contextmanager
 def injector(pods: Pods) -> Iterator[ProcessInjector]:
-    made = ProcessInjector(pods, PATIENCE_S)  # type: ignore[arg-type]
+    made = ProcessInjector(pods, TIMEOUT_S)  # type: ignore[arg-type]
     try:
         yield made
     finally:
         made.close()
 
 
-def until(is_so: Callable[[], bool], what: str, seconds: float = 2 * PATIENCE_S) -> None:
+def until(is_so: Callable[[], bool], what: str, seconds: float = 2 * TIMEOUT_S) -> None:
     deadline = time.monotonic() + seconds
     while not is_so():
         assert time.monotonic() < deadline, f"never {what}"
@@ -115,7 +115,7 @@ def test_a_container_is_paused_with_all_its_threads_and_children_until_its_lease
         renewed = time.monotonic()
         time.sleep(RENEWAL_S)
         assert state_of(process) == "t", "the lease was renewed"
-        until(lambda: state_of(process) != "t", "ended with its lease", PATIENCE_S)
+        until(lambda: state_of(process) != "t", "ended with its lease", TIMEOUT_S)
         # The agent counts the lease from a little later than its tracer.
         time.sleep(max(0.0, renewed + LEASE_MS / 1000 - time.monotonic()))
         assert agent.active() == []
@@ -132,7 +132,7 @@ def test_what_is_not_wanted_any_more_and_what_a_killed_agent_held_runs_again(pod
 import sys, time
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.tracing.holds import Holder
-Holder({PATIENCE_S}).hold(Container("demo-0", {process}, {started_ticks(process)}), 60_000)
+Holder({TIMEOUT_S}).hold(Container("demo-0", {process}, {started_ticks(process)}), 60_000)
 print("held", flush=True)
 time.sleep(60)
 """
@@ -190,7 +190,7 @@ def test_whoever_started_a_killed_container_learns_of_its_end_when_it_may_start_
             assert one(agent.apply("lab", [kill])).applied
             assert (state_of(killed), pods.process.poll()) == ("Z", None)
         agent.apply("lab", [msgspec.structs.replace(kill, unseen=False)])
-        assert pods.process.wait(timeout=PATIENCE_S) == -number
+        assert pods.process.wait(timeout=TIMEOUT_S) == -number
 
 
 def test_an_end_that_nobody_renews_is_learnt_of_with_its_lease(pods: Pods) -> None:
@@ -199,7 +199,7 @@ def test_an_end_that_nobody_renews_is_learnt_of_with_its_lease(pods: Pods) -> No
         agent.apply("lab", [ProcessInjection("f", LEASE_MS, killed=(POD,), unseen=True)])
         assert pods.process is not None
         assert pods.process.poll() is None
-        assert pods.process.wait(timeout=PATIENCE_S) == -signal.SIGKILL
+        assert pods.process.wait(timeout=TIMEOUT_S) == -signal.SIGKILL
 
 
 def test_the_agent_does_not_hold_itself(pods: Pods) -> None:

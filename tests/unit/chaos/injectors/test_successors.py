@@ -18,7 +18,7 @@ import pytest
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.contract.wire import PodRef, ProcessInjection, Trigger
 from faultlab_chaos.injectors.process.injector import ProcessInjector
-from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import awaits_exec, status_of
 
@@ -33,7 +33,7 @@ os.execv("/bin/sh", ["sh", "-c", "echo served; exec sleep 60"])
 
 
 def until(is_so: Callable[[], bool], what: str) -> None:
-    deadline = time.monotonic() + 2 * PATIENCE_S
+    deadline = time.monotonic() + 2 * TIMEOUT_S
     while not is_so():
         assert time.monotonic() < deadline, f"never {what}"
         time.sleep(0.005)
@@ -76,7 +76,7 @@ class Created:
 
 class Node:
     def __init__(self, root: Path) -> None:
-        self.agent = ProcessInjector(ContainerFinder([root]), PATIENCE_S)
+        self.agent = ProcessInjector(ContainerFinder([root]), TIMEOUT_S)
         self.containers: list[Created] = []
         self._directories = (root / f"container-{number}" for number in itertools.count())
 
@@ -107,12 +107,12 @@ def test_no_successor_answers_before_the_heal_although_the_operator_names_none(n
     first = node.create().start_paused()
     assert not first.served()
     os.kill(first.pid, signal.SIGKILL)
-    first.runtime.wait(PATIENCE_S)
+    first.runtime.wait(TIMEOUT_S)
     second = node.create().start_paused()
     assert not second.served()
     node.agent.apply("lab", [])
-    assert second.served(PATIENCE_S)
-    assert node.create().start().served(PATIENCE_S)
+    assert second.served(TIMEOUT_S)
+    assert node.create().start().served(TIMEOUT_S)
 
 
 def test_the_operator_finds_the_successor_paused_and_its_memory_can_be_edited(node: Node) -> None:
@@ -124,7 +124,7 @@ def test_the_operator_finds_the_successor_paused_and_its_memory_can_be_edited(no
         hold.write(successor.pid, {})  # As a ClockFault does.
     assert not successor.served()
     node.agent.apply("lab", [])
-    assert successor.served(PATIENCE_S)
+    assert successor.served(TIMEOUT_S)
 
 
 def test_neighbours_and_sidecars_are_not_touched(node: Node) -> None:
@@ -138,7 +138,7 @@ def test_a_successor_runs_when_the_lease_is_over(node: Node) -> None:
     kill = node.kill()
     successor = node.create().start_paused()
     node.agent.apply("lab", [msgspec.structs.replace(kill, lease_ms=100)])
-    assert successor.served(PATIENCE_S)
+    assert successor.served(TIMEOUT_S)
 
 
 def test_a_kill_at_a_moment_keeps_down_only_once_the_moment_has_come(node: Node) -> None:
@@ -150,7 +150,7 @@ def test_a_kill_at_a_moment_keeps_down_only_once_the_moment_has_come(node: Node)
     assert not node.agent._watches
     reached = msgspec.structs.replace(armed, unseen=False, trigger=Trigger("committed", 1, ("demo-0",)))
     node.agent.apply("lab", [reached])
-    victim.runtime.wait(PATIENCE_S)
+    victim.runtime.wait(TIMEOUT_S)
     assert not node.create().start_paused().served()
 
 
@@ -159,4 +159,4 @@ def test_a_successor_that_was_told_to_stop_is_killed_since_as_pid_1_it_would_ign
     successor = node.create().start_paused()
     os.kill(successor.pid, signal.SIGTERM)
     node.agent.apply("lab", [])
-    assert successor.runtime.wait(PATIENCE_S) == signal.SIGKILL
+    assert successor.runtime.wait(TIMEOUT_S) == signal.SIGKILL

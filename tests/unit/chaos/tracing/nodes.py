@@ -13,7 +13,7 @@ from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.contract.wire import Injection, InjectionState, PodRef
 from faultlab_chaos.errors import ContainerNotFound
 from faultlab_chaos.injectors import INJECTORS
-from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import started_ticks, status_of
 
@@ -35,7 +35,7 @@ for line in sys.stdin:
 
 
 def until(condition: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + 2 * PATIENCE_S
+    deadline = time.monotonic() + 2 * TIMEOUT_S
     while not condition():
         assert time.monotonic() < deadline, f"never {what}"
         time.sleep(0.005)
@@ -69,7 +69,7 @@ class Program:
 
     def crash(self) -> None:
         self.process.kill()
-        self.process.wait(PATIENCE_S)
+        self.process.wait(TIMEOUT_S)
 
     @property
     def tracer(self) -> int:
@@ -101,7 +101,7 @@ class Node(ContainerFinder):
         """Makes these the only injections, and returns the refusals."""
         for each in injections:
             if type(each) not in self.injectors:
-                self.injectors[type(each)] = INJECTORS[type(each)](self, PATIENCE_S)  # type: ignore[call-arg]
+                self.injectors[type(each)] = INJECTORS[type(each)](self, TIMEOUT_S)  # type: ignore[call-arg]
             self.injectors[type(each)].check(each)
         return [
             state.message

@@ -13,7 +13,7 @@ from faultlab_chaos.contract.wire import (
 )
 from faultlab_chaos.errors import RequestRefused
 from faultlab_chaos.injectors.disk.injector import DiskInjector
-from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.holds import Holder
 
 from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program, until
@@ -68,7 +68,7 @@ def test_delays_add_up_and_are_reported_as_the_process_saw_them(node: Node, prog
 
 def test_an_observer_sees_the_delays_and_errors_of_other_effects(node: Node, program: Program) -> None:
     node.apply(disk(program, action="error"), disk(program, "g", delay_ms=20))
-    observer = Holder(PATIENCE_S).hold(program.container, LEASE_MS, "watchCalls", {"path": "/"})
+    observer = Holder(TIMEOUT_S).hold(program.container, LEASE_MS, "watchCalls", {"path": "/"})
     program("os.fsync(log)")
     observer.end()
     assert observer.report.counters.pop("fsync.seconds") >= 0.02
@@ -162,7 +162,7 @@ def test_nothing_is_lost_by_a_clean_exit_or_after_the_heal(
     if healed:
         node.apply()
     program.send(f"os._exit({int(healed)})")
-    program.process.wait(PATIENCE_S)
+    program.process.wait(TIMEOUT_S)
     assert (node.folder / "log").read_bytes() == b"kept"
 
 

@@ -19,7 +19,7 @@ from faultlab_chaos.contract.wire import (
 )
 from faultlab_chaos.injectors.clock import placement
 from faultlab_chaos.injectors.process.injector import ProcessInjector
-from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.architectures import NATIVE
 from faultlab_chaos.tracing.processes import tree_of
 
@@ -122,7 +122,7 @@ def test_a_traced_pid_1_still_dies_of_a_segmentation_fault(node: Node) -> None:
     program.receive()
     node.apply(DiskInjection("f", LEASE_MS, (program.pod,), delay_ms=1))
     program.send("")
-    assert program.process.wait(PATIENCE_S) != 0
+    assert program.process.wait(TIMEOUT_S) != 0
 
 
 @pytest.mark.parametrize(

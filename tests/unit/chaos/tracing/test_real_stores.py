@@ -11,7 +11,7 @@ import pytest
 import redis
 
 from faultlab_chaos.contract.wire import DiskInjection
-from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.injectors.subject import TIMEOUT_S
 
 from tests.support.free_ports import free_ports
 from tests.support.programs import ETCD, REDIS, executable
@@ -65,7 +65,7 @@ def test_etcd_is_slowed_exits_on_a_failed_fsync_and_loses_nothing_acknowledged(n
 
     def ask(path: str, **body: str) -> Any:
         with urlopen(
-            f"{client}/v3/kv/{path}", json.dumps({"key": "aaaa", **body}).encode(), PATIENCE_S
+            f"{client}/v3/kv/{path}", json.dumps({"key": "aaaa", **body}).encode(), TIMEOUT_S
         ) as reply:
             return json.load(reply)
 
@@ -84,7 +84,7 @@ def test_etcd_is_slowed_exits_on_a_failed_fsync_and_loses_nothing_acknowledged(n
     # The log alone: a failed commit of the database, every 100 ms, could end it before the next write.
     node.apply(volatile, DiskInjection("e", LEASE_MS, (server.pod,), action="error", path="/*.wal"))
     succeeds(lambda: ask("put", value="lost"))
-    assert server.process.wait(PATIENCE_S) != 0
+    assert server.process.wait(TIMEOUT_S) != 0
     assert node.heal(volatile).damage
     start()
     assert ask("range")["kvs"][0]["value"] == "kept"

@@ -14,7 +14,7 @@ from faultlab_chaos.contract.wire import (
 )
 from faultlab_chaos.injectors.stress.cgroups import Cgroups
 from faultlab_chaos.injectors.stress.injector import StressInjector
-from faultlab_chaos.injectors.subject import PATIENCE_S
+from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.effects.oom_kills import OomKills
 from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import cpu_seconds
@@ -44,7 +44,7 @@ def add_cgroup(
     for path, content in files.items():
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(f"{content}\n")
-    node.injectors[StressInjection] = StressInjector(node, PATIENCE_S, Cgroups(proc))
+    node.injectors[StressInjection] = StressInjector(node, TIMEOUT_S, Cgroups(proc))
     return cgroup
 
 

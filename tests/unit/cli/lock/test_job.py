@@ -15,7 +15,7 @@ import pytest
 
 from faultlab.locks.servers import Servers
 from faultlab_cli.lock import supervisor
-from faultlab_cli.lock.supervisor import Abort, Outcome, Renewed, Signalled, supervise
+from faultlab_cli.lock.supervisor import Abort, JobResult, Renewed, Signalled, supervise
 
 from tests.unit.workloads.locks.servers import free_port, redis
 
@@ -103,14 +103,14 @@ def test_a_detached_worker_that_ignores_sigterm_is_killed(port: int, mishap: str
 @pytest.mark.parametrize(
     ("message", "outcome"),
     [
-        (Renewed(float("inf")), Outcome(3)),
-        (Renewed(0.0), Outcome(aborted="its lease could not be renewed in time")),
-        (Abort("gone"), Outcome(aborted="gone")),
-        (Signalled(signal.SIGINT, from_terminal=True), Outcome(130)),
+        (Renewed(float("inf")), JobResult(3)),
+        (Renewed(0.0), JobResult(aborted="its lease could not be renewed in time")),
+        (Abort("gone"), JobResult(aborted="gone")),
+        (Signalled(signal.SIGINT, from_terminal=True), JobResult(130)),
     ],
 )
 def test_without_a_subreaper_the_command_starts_only_under_a_valid_lease(
-    message: object, outcome: Outcome, monkeypatch: pytest.MonkeyPatch
+    message: object, outcome: JobResult, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(supervisor, "HAS_SUBREAPER", False)
     reader, writer = Pipe(duplex=False)

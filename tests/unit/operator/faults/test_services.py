@@ -31,7 +31,7 @@ def run_pods(lab: Lab, *names: str) -> None:
     lab.kube.put({"kind": "ExistingSystem", "metadata": metadata, "spec": {}, "status": {"members": members}})
 
 
-def shop(handshake: traffic.Outcome = "timeout") -> Lab:
+def shop(handshake: traffic.ProbeOutcome = "timeout") -> Lab:
     lab = make_lab()
     run_pods(lab, "web-a", "web-b", "cache-x", "database-0")
     for name, address in CLUSTER_IPS.items():

@@ -16,7 +16,7 @@ from faultlab_operator.http.manual import FOLDER, Manual
 from tests.unit.operator.http.browser import Browser
 
 LEARN = FOLDER / "learn"
-PATIENCE_S = 300
+TIMEOUT_S = 300
 """Pyodide needs five seconds of CPU to start, and a busy machine may give it few."""
 MAX_STEPS = 60
 
@@ -63,13 +63,13 @@ class Student:
         """The element's text, once there is one."""
         script = f"document.querySelector({json.dumps(selector)})?.textContent"
         problem = "document.querySelector('.problem')?.textContent"
-        await self._browser.until(f"{script} || {problem}", PATIENCE_S)
+        await self._browser.until(f"{script} || {problem}", TIMEOUT_S)
         text: str = await self._browser.run(script)
         assert text, await self._browser.run(problem)
         return text.replace("\N{NO-BREAK SPACE}", " ")
 
     async def waits_for(self, script: str) -> None:
-        await self._browser.until(script, PATIENCE_S)
+        await self._browser.until(script, TIMEOUT_S)
 
     async def enter(self) -> None:
         await self._browser.send("Input.dispatchKeyEvent", type="keyDown", key="Enter", text="\r")

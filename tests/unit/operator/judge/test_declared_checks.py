@@ -14,7 +14,7 @@ from faultlab_operator.judge.expectations import names_of_anomalies, names_of_ch
 from faultlab_operator.judge.invariants import INVARIANTS, InvariantResult, Scope
 from faultlab_operator.judge.released import upgraded
 from faultlab_operator.systems import SYSTEMS
-from faultlab_operator.systems.checks import Check, OfHistory, Outcome, Violation
+from faultlab_operator.systems.checks import Check, CheckOutcome, OfHistory, Violation
 from faultlab_operator.systems.contract import (
     Checks,
     HistoryCheck,
@@ -62,12 +62,12 @@ def test_no_two_checks_share_a_name_or_an_anomaly() -> None:
 @pytest.mark.parametrize(
     ("outcome", "result", "message", "clause"),
     [
-        (Outcome(1), "pass", "the only operation to check does not violate it", None),
-        (Outcome(0), "unknown", "no operation could have violated it", None),
-        (Outcome(9, undecided="the audit failed"), "unknown", "the audit failed", None),
-        (Outcome(9, Violation("o1 was free", ())), "fail", "o1 was free", "some was not paid"),
+        (CheckOutcome(1), "pass", "the only operation to check does not violate it", None),
+        (CheckOutcome(0), "unknown", "no operation could have violated it", None),
+        (CheckOutcome(9, undecided="the audit failed"), "unknown", "the audit failed", None),
+        (CheckOutcome(9, Violation("o1 was free", ())), "fail", "o1 was free", "some was not paid"),
         (
-            Outcome(9, Violation("o1", (), Damage(3, "dollars", "$3 went unpaid"))),
+            CheckOutcome(9, Violation("o1", (), Damage(3, "dollars", "$3 went unpaid"))),
             "fail",
             "o1",
             "$3 went unpaid",
@@ -75,7 +75,7 @@ def test_no_two_checks_share_a_name_or_an_anomaly() -> None:
     ],
 )
 def test_the_outcome_of_a_systems_check_reaches_its_record(
-    outcome: Outcome, result: str, message: str, clause: str | None, tmp_path: Path, monkeypatch
+    outcome: CheckOutcome, result: str, message: str, clause: str | None, tmp_path: Path, monkeypatch
 ) -> None:
     check = Check(**WORDS, by=OfHistory(lambda _: outcome._replace(figures=(UNPAID,))))
     system = RAFT._replace(checks=Checks([check]))

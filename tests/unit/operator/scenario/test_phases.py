@@ -12,7 +12,7 @@ from faultlab.contract.replacement import Replacement
 from faultlab_operator.api import NetworkPartition
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.scenario.observation import see_fault
-from faultlab_operator.scenario.phases import WARM_UP_PATIENCE_S
+from faultlab_operator.scenario.phases import WARM_UP_TIMEOUT_S
 from faultlab_operator.scenario.world import (
     BeginPlan,
     ChangeSystem,
@@ -350,7 +350,7 @@ def test_the_warm_up_waits_for_a_slow_load_but_not_for_ever() -> None:
     (warm_up,) = [record for record in slow.progress.phases if record.name == "WarmUp"]
     lasted_s = (parse_time(warm_up.ended_at or "") - parse_time(warm_up.started_at)).total_seconds()
     wanted_s = slow.scenario.warm_up.duration.seconds
-    assert wanted_s + WARM_UP_PATIENCE_S <= lasted_s <= wanted_s + WARM_UP_PATIENCE_S + 2
+    assert wanted_s + WARM_UP_TIMEOUT_S <= lasted_s <= wanted_s + WARM_UP_TIMEOUT_S + 2
 
 
 def test_a_run_changes_its_systems_in_order_and_waits_until_each_is_what_it_shall_be() -> None:
@@ -389,7 +389,7 @@ def test_the_timeout_ends_the_settling() -> None:
     assert world.now < EPOCH + timedelta(seconds=27)
 
 
-@pytest.mark.parametrize(("recovers", "waited_s"), [(True, 3), (False, 2 + WARM_UP_PATIENCE_S)])
+@pytest.mark.parametrize(("recovers", "waited_s"), [(True, 3), (False, 2 + WARM_UP_TIMEOUT_S)])
 def test_the_first_fault_waits_for_a_machine_that_fell_behind_after_the_warm_up(recovers, waited_s) -> None:
     def falls_behind(world: SimulatedWorld) -> None:
         if world.progress.phase != "Fault":

@@ -21,7 +21,7 @@ from faultlab.load.workloads.contract import Invocation
 
 from tests.unit.workloads.load.fake_member import in_session, meta, serving
 
-PATIENCE_S = 30.0
+TIMEOUT_S = 30.0
 """For answers that are certain to come."""
 
 
@@ -31,11 +31,11 @@ class Patient:
 
     def __init__(self, silent_port: int, member: PeerAddress, _timeout_s: float) -> None:
         self._silent = member.client_port == silent_port
-        self._connection = over_tcp(member, PATIENCE_S)
+        self._connection = over_tcp(member, TIMEOUT_S)
 
     def request(self, command: tuple[str, ...], timeout_s: float) -> Reply:
         unanswered = self._silent and command[0] != "SESSION"
-        return self._connection.request(command, timeout_s if unanswered else PATIENCE_S)
+        return self._connection.request(command, timeout_s if unanswered else TIMEOUT_S)
 
     def close(self) -> None:
         self._connection.close()
@@ -48,7 +48,7 @@ class Lab:
         self,
         path: Path,
         port: int,
-        timeout_s: float = PATIENCE_S,
+        timeout_s: float = TIMEOUT_S,
         other_ports: tuple[int, ...] = (),
         *,
         retry_limit_s: float = 0.0,

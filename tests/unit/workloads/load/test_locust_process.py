@@ -25,7 +25,7 @@ from faultlab.history.reading import read_events
 from tests.unit.workloads.load.fake_member import FakeMember, serving, store
 
 LOAD = [sys.executable, "-c", "from faultlab.load.main import main; main()"]
-PATIENCE_S = 90
+TIMEOUT_S = 90
 """Only ends a failing test. On a busy machine each start of Locust can take 20 s."""
 
 
@@ -60,7 +60,7 @@ def _running(config: Path, port: int) -> Iterator[str]:
         yield f"http://127.0.0.1:{port}"
     finally:
         process.terminate()
-        process.wait(PATIENCE_S)
+        process.wait(TIMEOUT_S)
         log.close()
 
 
@@ -70,7 +70,7 @@ def _get(url: str, method: str = "GET", data: bytes | None = None) -> bytes:
 
 
 def _wait_until(base: str, holds: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + TIMEOUT_S
     status: dict[str, Any] = {}
     while time.monotonic() < deadline:
         try:
@@ -169,7 +169,7 @@ def test_two_loads_with_workers_share_a_machine(
 
 def _counted_by_locust(base: str, more_than: int) -> dict[str, Any]:
     """Its statistics, once they have so many operations: workers tell of theirs in turns."""
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + TIMEOUT_S
     while True:
         stats: dict[str, Any] = json.loads(_get(f"{base}/stats/requests"))["stats"][-1]
         if stats["num_requests"] > more_than:
@@ -180,7 +180,7 @@ def _counted_by_locust(base: str, more_than: int) -> dict[str, Any]:
 
 def _look_at_the_tab(base: str) -> None:
     """Until it was told of a hundred operations at each member."""
-    deadline, after, done = time.monotonic() + PATIENCE_S, "", Counter[str]()
+    deadline, after, done = time.monotonic() + TIMEOUT_S, "", Counter[str]()
     while min(done["load m-0"], done["load m-1"]) < 100:
         assert time.monotonic() < deadline, done
         news = json.loads(_get(f"{base}/faultlab/timeline?after={after}"))
@@ -285,7 +285,7 @@ def test_headless_runs_for_its_time_and_ends_by_itself(tmp_path: Path) -> None:
         ended = subprocess.run(
             [*LOAD, "--config", str(config), "--headless", "--run-time", "3s"],
             capture_output=True,
-            timeout=PATIENCE_S,
+            timeout=TIMEOUT_S,
             check=False,
         )
     assert ended.returncode == 0, ended.stderr
@@ -295,7 +295,7 @@ def test_headless_runs_for_its_time_and_ends_by_itself(tmp_path: Path) -> None:
 def test_a_load_whose_members_are_something_else_ends_at_once_with_the_reason(tmp_path: Path) -> None:
     with serving(lambda _: b"HTTP/1.1 400 Bad Request\r\n\r\n") as member:
         command = [*LOAD, "--config", str(_config(tmp_path, [member], speaks="redis")), "--headless"]
-        ended = subprocess.run(command, capture_output=True, timeout=PATIENCE_S, check=False)
+        ended = subprocess.run(command, capture_output=True, timeout=TIMEOUT_S, check=False)
     assert ended.returncode == 1
     assert b"the load ends: m-0 (127.0.0.1" in ended.stderr
 
@@ -323,7 +323,7 @@ def test_a_bad_configuration_is_refused_with_a_hint(
 ) -> None:
     config = _config(tmp_path, [FakeMember(store())], **settings)
     ended = subprocess.run(
-        [*LOAD, "--config", str(config)], capture_output=True, timeout=PATIENCE_S, check=False
+        [*LOAD, "--config", str(config)], capture_output=True, timeout=TIMEOUT_S, check=False
     )
     assert ended.returncode == 2
     assert hint in ended.stderr.decode()

@@ -14,7 +14,7 @@ from faultlab.load.dialects.contract import Indefinite, Reply
 from faultlab.load.dialects.faultlab import over_tcp
 
 from tests.unit.workloads.load.fake_member import Answer, FakeMember, meta, serving, store
-from tests.unit.workloads.load.test_client import APPEND, INCR, PATIENCE_S, READ, READ_LIST, WRITE, Lab
+from tests.unit.workloads.load.test_client import APPEND, INCR, READ, READ_LIST, TIMEOUT_S, WRITE, Lab
 
 LIMIT_S = 30.0
 
@@ -213,7 +213,7 @@ def test_clients_at_two_members_that_lose_replies_at_random_leave_a_history_that
                 addresses[number % 2],
                 lab.recorder,
                 lab.mixture,
-                timeout_s=PATIENCE_S,
+                timeout_s=TIMEOUT_S,
                 connect=over_tcp,
                 members=addresses,
                 retry_limit_s=LIMIT_S,

@@ -9,7 +9,7 @@ from faultlab.contract.observatory import Tick as TickChange
 from faultlab.history.operations import UNEQUAL
 from faultlab.load.recorder import Recorder
 from faultlab.load.stats.errors import MOST_ERRORS, OTHERS, Errors, together
-from faultlab.load.stats.ticks import PATIENCE_MS, AllTicks, Tick, Ticker
+from faultlab.load.stats.ticks import TIMEOUT_MS, AllTicks, Tick, Ticker
 from faultlab.load.stats.timeline import Timeline
 from faultlab.load.workloads.contract import Invocation
 
@@ -53,7 +53,7 @@ def test_ticks_of_several_workers_are_added_and_none_is_waited_for_forever() -> 
     assert ticks.over(600) == []
     ticks.add([Tick(250, {"m-0": (1, 2, 0), "m-1": (0, 0, 4)}, 1.0, 9.0)])
     assert ticks.over(600) == [Tick(250, {"m-0": (2, 2, 0), "m-1": (0, 0, 4)}, 2.0, 9.0)]
-    assert ticks.over(500 + PATIENCE_MS) == [Tick(500, {"m-0": (5, 0, 0)})]
+    assert ticks.over(500 + TIMEOUT_MS) == [Tick(500, {"m-0": (5, 0, 0)})]
     ticks.add([Tick(500, {"m-0": (7, 0, 0)})])
     assert ticks.over(10_000) == []
 

@@ -24,7 +24,7 @@ from tests.unit.workloads.locks.servers import Relay, etcd, free_port, redis, st
 
 LEASE_S = 60.0
 """The lease of tests in which none is to expire."""
-PATIENCE_S = 30.0
+TIMEOUT_S = 30.0
 """For answers that are certain to come. A locker's own timeout is at most a second, which a stall exceeds."""
 LONG_S = 8.0
 """The lease of tests that bound a wait by a share of it: a stall of the machine must fit into that share."""
@@ -59,7 +59,7 @@ class Pair(NamedTuple):
 def two(request: pytest.FixtureRequest, urls: dict[str, str]) -> Iterator[Pair]:
     # A renewal may be a second late. etcd's leases are whole seconds.
     url, lease_s = urls[request.param], 2.0 if request.param == "etcd" else 1.6
-    with locker(url, LEASE_S, PATIENCE_S) as one, locker(url, LEASE_S, PATIENCE_S) as other:
+    with locker(url, LEASE_S, TIMEOUT_S) as one, locker(url, LEASE_S, TIMEOUT_S) as other:
         yield Pair(one, other, lease_s)
 
 
@@ -115,7 +115,7 @@ def three(tmp_path: Path) -> Iterator[Trio]:
 
 
 def test_redlock_holds_with_a_majority_and_not_without(three: Trio) -> None:
-    with locker(three.url(), LEASE_S, PATIENCE_S) as lock:
+    with locker(three.url(), LEASE_S, TIMEOUT_S) as lock:
         hold = lock.acquire("x", LEASE_S, 1.0)
         three.servers[0].send_signal(signal.SIGSTOP)
         began = time.monotonic()
@@ -132,15 +132,15 @@ def test_redlock_holds_with_a_majority_and_not_without(three: Trio) -> None:
 
 def test_a_server_that_forgot_gives_the_lock_away_unless_it_stays_away_for_a_lease(three: Trio) -> None:
     """The first holder has two of three servers; one comes back empty and makes the other majority."""
-    with locker(three.url(), LEASE_S, PATIENCE_S) as one:
+    with locker(three.url(), LEASE_S, TIMEOUT_S) as one:
         three.stop(2)
         hold = one.acquire("x", LEASE_S, 0.0)
         three.stop(1)
         with redis(three.ports[1], three.folder), redis(three.ports[2], three.folder):
-            careful = locker(three.url("?restarts=delayed"), LEASE_S, PATIENCE_S)
+            careful = locker(three.url("?restarts=delayed"), LEASE_S, TIMEOUT_S)
             with careful, pytest.raises(Unsure, match="started less than a lease ago"):
                 careful.acquire("x", LEASE_S, 0.0)
-            with locker(three.url(), LEASE_S, PATIENCE_S) as other:
+            with locker(three.url(), LEASE_S, TIMEOUT_S) as other:
                 second = other.acquire("x", LEASE_S, 0.2)
             assert time.monotonic() < min(hold.valid_until, second.valid_until), "two holders at once"
 
@@ -148,10 +148,10 @@ def test_a_server_that_forgot_gives_the_lock_away_unless_it_stays_away_for_a_lea
 def test_counted_tokens_go_back_where_servers_have_counted_apart(three: Trio) -> None:
     """Why Redis has no fencing token, though it can count: nothing keeps its counters in step."""
     counted = "?tokens=counted"
-    with locker(f"redis://127.0.0.1:{three.ports[0]}{counted}", LEASE_S, PATIENCE_S) as alone:
+    with locker(f"redis://127.0.0.1:{three.ports[0]}{counted}", LEASE_S, TIMEOUT_S) as alone:
         for _ in range(5):
             alone.release(alone.acquire("x", LEASE_S, 0.0))
-    with locker(three.url(counted), LEASE_S, PATIENCE_S) as lock:
+    with locker(three.url(counted), LEASE_S, TIMEOUT_S) as lock:
         first = lock.acquire("x", LEASE_S, 0.0)
         lock.release(first)
         second = lock.acquire("x", LEASE_S, 0.0)
@@ -165,7 +165,7 @@ def test_an_etcd_lock_is_lost_with_its_key_and_shares_nothing_with_a_longer_name
     urls: dict[str, str],
 ) -> None:
     url = urls["etcd"]
-    with locker(url, LEASE_S, PATIENCE_S) as one, locker(url, LEASE_S, PATIENCE_S) as other:
+    with locker(url, LEASE_S, TIMEOUT_S) as one, locker(url, LEASE_S, TIMEOUT_S) as other:
         hold = one.acquire("jobs", LEASE_S, 0.0)
         other.release(other.acquire("jobs/nightly", LEASE_S, 0.0))
         again = other.acquire("jobs/nightly", LEASE_S, 0.0)
@@ -176,10 +176,10 @@ def test_an_etcd_lock_is_lost_with_its_key_and_shares_nothing_with_a_longer_name
 
 
 def test_a_free_lock_of_etcd_is_had_at_once_though_the_last_holds_lease_is_over(urls: dict[str, str]) -> None:
-    with locker(urls["etcd"], LEASE_S, PATIENCE_S) as one:
+    with locker(urls["etcd"], LEASE_S, TIMEOUT_S) as one:
         hold = one.acquire("idle", LEASE_S, 0.0)
         one.release(hold)
-        EtcdClient("127.0.0.1", port_of(urls["etcd"]), PATIENCE_S).revoke(int(hold.secret, 16))
+        EtcdClient("127.0.0.1", port_of(urls["etcd"]), TIMEOUT_S).revoke(int(hold.secret, 16))
         one.release(one.acquire("idle", LEASE_S, 0.0))
 
 
@@ -345,9 +345,9 @@ def test_an_etcd_waiter_learns_at_the_next_renewal_that_its_lease_is_gone(urls: 
 def test_a_password_is_shown_to_each_server_and_a_wrong_one_named(tmp_path: Path) -> None:
     port = free_port()
     with redis(port, tmp_path, "--requirepass", "s3:cret"):
-        with locker(f"redis://:s3%3Acret@localhost:{port}", LEASE_S, PATIENCE_S) as lock:
+        with locker(f"redis://:s3%3Acret@localhost:{port}", LEASE_S, TIMEOUT_S) as lock:
             lock.release(lock.acquire("x", LEASE_S, 0.0))
-        wrong = locker(f"redis://:wrong@localhost:{port}", LEASE_S, PATIENCE_S)
+        wrong = locker(f"redis://:wrong@localhost:{port}", LEASE_S, TIMEOUT_S)
         with wrong, pytest.raises(Unsure, match="WRONGPASS"):
             wrong.acquire("x", LEASE_S, 0.0)
 
@@ -386,7 +386,7 @@ def test_a_command_runs_under_a_lock_and_ends_with_it(tmp_path: Path) -> None:
     url = f"redis://127.0.0.1:{port}"
     with redis(port, tmp_path) as server:
         assert lock("-b", url, "job", "--", "sh", "-c", "echo done; exit 3").returncode == 3
-        with locker(url, LEASE_S, PATIENCE_S) as other:
+        with locker(url, LEASE_S, TIMEOUT_S) as other:
             hold = other.acquire("job", LEASE_S, None)
             taken = lock("-b", url, "-n", "-E", "9", "job", "--", "echo", "never")
             assert (taken.returncode, taken.stdout) == (9, "")
@@ -422,7 +422,7 @@ def test_a_signal_goes_to_the_command_and_the_lock_is_held_until_it_ends(
         subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
         ) as process,
-        locker(urls["redis"], LEASE_S, PATIENCE_S) as other,
+        locker(urls["redis"], LEASE_S, TIMEOUT_S) as other,
     ):
         assert process.stdin is not None
         assert process.stdout is not None
@@ -432,7 +432,7 @@ def test_a_signal_goes_to_the_command_and_the_lock_is_held_until_it_ends(
         with pytest.raises(Busy):
             other.acquire(name, LEASE_S, 0.0)
         process.stdin.close()
-        assert process.wait(PATIENCE_S) == 7
+        assert process.wait(TIMEOUT_S) == 7
         other.release(other.acquire(name, LEASE_S, 0.0))
 
 

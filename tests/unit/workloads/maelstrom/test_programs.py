@@ -26,7 +26,7 @@ from faultlab_cli.main import app
 
 from tests.support import ROOT
 
-PATIENCE_S = 60
+TIMEOUT_S = 60
 ECHO = ("-w", "echo", "--node-count", "1", "--time-limit", "0.1")
 SCRIPT = """
 import json, os, subprocess, sys, time
@@ -57,10 +57,10 @@ def patient(monkeypatch, tmp_path):
 
     def patiently(self, *arguments):
         begin(self, *arguments)
-        self.timeout_ns = PATIENCE_S * SECOND
+        self.timeout_ns = TIMEOUT_S * SECOND
 
     monkeypatch.setattr(Workload, "__init__", patiently)
-    monkeypatch.setattr(run, "INIT_NS", PATIENCE_S * SECOND)
+    monkeypatch.setattr(run, "INIT_NS", TIMEOUT_S * SECOND)
     monkeypatch.chdir(tmp_path)
 
 
@@ -81,7 +81,7 @@ def checks(folder="out"):
 
 
 def until(condition, step=lambda: time.sleep(0.02)):
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + TIMEOUT_S
     while not condition():
         assert time.monotonic() < deadline
         step()
@@ -215,7 +215,7 @@ def test_a_program_that_exits_fails_and_its_log_is_shown(does, how, says, monkey
     # The router gives a node that has closed stdout one second to exit.
     wait = subprocess.Popen.wait
     monkeypatch.setattr(
-        subprocess.Popen, "wait", lambda self, timeout=None: wait(self, timeout and PATIENCE_S)
+        subprocess.Popen, "wait", lambda self, timeout=None: wait(self, timeout and TIMEOUT_S)
     )
     result = faultlab_test(*ECHO, "--out", "out", *program(does))
     assert result.exit_code == 1
@@ -407,7 +407,7 @@ def test_nodes_and_their_children_end_with_the_command(ending, code, tmp_path):
             command.send_signal(ending)
         else:
             Path("go-on").touch()
-        assert command.wait(PATIENCE_S) == code
+        assert command.wait(TIMEOUT_S) == code
         until(lambda: not any(map(is_running, family)) and not Path(folder).exists())
     finally:
         command.kill()

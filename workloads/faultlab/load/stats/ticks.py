@@ -13,7 +13,7 @@ from faultlab.contract.load import percentile
 from faultlab.contract.observatory import TICK_MS
 from faultlab.load.recorder import Completion, Recorder
 
-PATIENCE_MS: Final = 1500
+TIMEOUT_MS: Final = 1500
 """How long a tick waits for missing workers."""
 NS_PER_MS: Final = 1_000_000
 MOST_AT_ONCE: Final = 12
@@ -86,7 +86,7 @@ class AllTicks:
         """Returns, once and in order, the ticks that all workers have reported or that have timed out."""
         found = []
         for end_ms in sorted(self._open):
-            if len(self._open[end_ms]) < self._workers and end_ms > now_ms - PATIENCE_MS:
+            if len(self._open[end_ms]) < self._workers and end_ms > now_ms - TIMEOUT_MS:
                 break
             found.append(_sum(self._open.pop(end_ms)))
             self._given_ms = end_ms

@@ -43,9 +43,9 @@ LIST: Final = Rpc(
 )
 _BATCH: Final = 16
 """The keys in one final request, so that a node which fetches each message from a service answers in time."""
-_PATIENCE_NS: Final = 10 * SECOND
+_TIMEOUT_NS: Final = 10 * SECOND
 _LONGEST_NS: Final = 60 * SECOND
-"""Final requests end after `_PATIENCE_NS` without progress, and in any case after this."""
+"""Final requests end after `_TIMEOUT_NS` without progress, and in any case after this."""
 _PAUSE: Final = Wait(SECOND // 5)
 
 
@@ -127,7 +127,7 @@ class Kafka(Workload):
         while behind:
             before = dict(behind)
             for keys in _batches(list(behind)):
-                if client.now > min(progress_ns + _PATIENCE_NS, began_ns + _LONGEST_NS):
+                if client.now > min(progress_ns + _TIMEOUT_NS, began_ns + _LONGEST_NS):
                     return
                 reply = yield _poll({key: behind[key] for key in keys})
                 for key, reached in _reached(reply).items():
@@ -141,7 +141,7 @@ class Kafka(Workload):
     def _list_everything(self, client: Client) -> Turn:
         """Asks again while an answer is old, since offsets may be in a store that catches up by chance."""
         behind = list(self._commits.keys)
-        ends_ns = client.now + _PATIENCE_NS
+        ends_ns = client.now + _TIMEOUT_NS
         while behind:
             fresh = set()
             for keys in _batches(behind):

@@ -15,7 +15,7 @@ from faultlab.runtime.hosted.system import HostedSystem
 from ..action import Action
 from ..case import Case
 from ..faults import Faults, Undo
-from ..outcome import Outcome
+from ..outcome import SimulationOutcome
 from ..runner import collect_garbage_afterwards, run_phases
 from ..simulation import Simulation
 from ..streams import Streams
@@ -81,7 +81,7 @@ def simulate(
     plan: Sequence[Action],
     rule: str | None = None,
     trace: Trace | None = None,
-) -> Outcome:
+) -> SimulationOutcome:
     """Runs one seed; `rule` is `RULE` or `RULE@MEMBER,...`, and `trace` is called with every event."""
     with collect_garbage_afterwards():
         return _run(simulated, seed, options, plan, rule, trace)
@@ -94,7 +94,7 @@ def _run(
     plan: Sequence[Action],
     rule: str | None,
     trace: Trace | None,
-) -> Outcome:
+) -> SimulationOutcome:
     marks = {**simulated.marks, **_HOST_MARKS}
     world = HostedWorld(
         simulated.system, simulated.observer, marks, Streams(seed), options, rule, trace, simulated.fakes
@@ -195,7 +195,7 @@ class HostedCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
         if "speech" in vars(cls):
             cls.formatter = vars(cls)["speech"]
 
-    def simulate(self, trace: Trace | None) -> Outcome:
+    def simulate(self, trace: Trace | None) -> SimulationOutcome:
         """Runs this case and returns its outcome."""
         return simulate(self.simulated, self.seed, self.options, self.plan, self.rule, trace)
 
@@ -228,7 +228,9 @@ class HostedCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
         )
 
 
-def _run_seed(case_of: Callable[[int, str | None], Case], seed: int, rule: str | None = None) -> Outcome:
+def _run_seed(
+    case_of: Callable[[int, str | None], Case], seed: int, rule: str | None = None
+) -> SimulationOutcome:
     return case_of(seed, rule).run()
 
 

@@ -153,7 +153,7 @@ class Proposer(Learner):
     def __init__(self, context: MemberContext, durable: DurableState) -> None:
         super().__init__(context, durable)
         self.highest = durable.ballot  # The highest ballot that it has used or heard of.
-        self.patience = 0  # Ticks until it gives up on the current ballot.
+        self.ticks_left = 0  # Ticks until it gives up on the current ballot.
         # The value that each client proposes, or None if it only reads. A new client waits for the next
         # ballot, because the promises of the current one may be older than its request.
         self.waiting: dict[str, bytes | None] = {}
@@ -179,12 +179,12 @@ class Proposer(Learner):
     def tick(self) -> None:
         """Tries again with a higher ballot when the current one has taken too long."""
         super().tick()
-        self.patience = max(0, self.patience - 1)
+        self.ticks_left = max(0, self.ticks_left - 1)
         self.prepare()
 
     def prepare(self) -> None:
         """Starts a ballot (phase 1a), unless one is under way or no client needs one."""
-        if self.patience or not (self.waiting or self.clients):
+        if self.ticks_left or not (self.waiting or self.clients):
             return
         self.clients = self.clients | self.waiting
         self.waiting = {}
@@ -193,7 +193,7 @@ class Proposer(Learner):
         # Saved, or else a restarted proposer could use the ballot again for another value (2.5).
         self.durable = DurableState(self.highest)
         # Random, or else two proposers could outbid each other for ever (2.4).
-        self.patience = self.rng.randint(5, 15)
+        self.ticks_left = self.rng.randint(5, 15)
         self.send(self.group["acceptor"], Prepare, self.highest)
 
     def propose(self, ballot: Ballot) -> None:
@@ -214,5 +214,5 @@ class Proposer(Learner):
         super().learn(ballot, value)
         self.send(self.clients, Answer, value)
         self.clients = {}
-        self.patience = 0
+        self.ticks_left = 0
         self.prepare()

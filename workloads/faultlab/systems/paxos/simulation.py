@@ -9,7 +9,7 @@ from faultlab.runtime.hosted.protocol import Message, Ready, Request
 from faultlab.runtime.resp.encoder import Result
 from faultlab.sim.hosted.observer import Observer
 from faultlab.sim.hosted.run import HostedCase, Simulated, formatter_of
-from faultlab.sim.outcome import Outcome
+from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.simulation import Simulation
 
 from .protocol import Accept, Ask, Ballot, DurableState, Promise, Refused
@@ -127,7 +127,7 @@ class PaxosCase(HostedCase, frozen=True, kw_only=True, rename="camel", forbid_un
     )
 
 
-def run_seed(seed: int, rule: str | None = None) -> Outcome:
+def run_seed(seed: int, rule: str | None = None) -> SimulationOutcome:
     """Runs the seed."""
     return PaxosCase.of(seed, rule).run()
 

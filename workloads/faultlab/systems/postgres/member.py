@@ -54,7 +54,7 @@ class KeeperMember:
         self._stored = self._read_kept()
         self._keeper = Keeper(name, list(members), settings, self._stored, time.monotonic())
         self._server = LocalServer(self._address, config.members, Path(config.data_dir), settings)
-        self._patience_s = settings.after_ms / 1000 * LEASE_SHARE
+        self._step_timeout_s = settings.after_ms / 1000 * LEASE_SHARE
         self._seen: Server | None = None
         self._call: asyncio.Task[Any] | None = None
         self._problem = ""
@@ -128,7 +128,7 @@ class KeeperMember:
             call.close()
             return None
         self._call = task = asyncio.create_task(self._logging_failure(call))
-        await asyncio.wait([task], timeout=self._patience_s)
+        await asyncio.wait([task], timeout=self._step_timeout_s)
         return task.result() if task.done() else None
 
     async def _logging_failure(self, call: Coroutine[Any, Any, ResultT]) -> ResultT | None:

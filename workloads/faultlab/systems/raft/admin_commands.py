@@ -40,7 +40,7 @@ class AdminCommands:
     def __init__(self, config: RaftConfig, node: RaftNode) -> None:
         self._node = node
         self._core = node.core
-        self._patience_s = 1.5 * config.election_timeout_ms / 1000
+        self._timeout_s = 1.5 * config.election_timeout_ms / 1000
         self.actions: Mapping[str, Action] = {"/transfer": self.transfer, "/membership": self.membership}
 
     async def transfer(self, body: bytes) -> tuple[int, msgspec.Struct]:
@@ -75,7 +75,7 @@ class AdminCommands:
         if isinstance(step, HandOver):
             await self._another_leads()
             return 409, self._leader()
-        await _until(self._is_decided, min(self._patience_s, _DECISION_S))
+        await _until(self._is_decided, min(self._timeout_s, _DECISION_S))
         if self._core.role != "leader":
             return 409, self._leader()
         reached = isinstance(step, Reached)
@@ -111,12 +111,12 @@ class AdminCommands:
         def over() -> bool:
             return not core.transferring if core.role == "leader" else core.leader is not None
 
-        await _until(over, self._patience_s)
+        await _until(over, self._timeout_s)
         return core.role != "leader" and core.leader is not None
 
 
-async def _until(condition: Callable[[], bool], patience_s: float) -> None:
-    for _ in range(int(patience_s / _POLL_S)):
+async def _until(condition: Callable[[], bool], timeout_s: float) -> None:
+    for _ in range(int(timeout_s / _POLL_S)):
         if condition():
             return
         await asyncio.sleep(_POLL_S)

@@ -31,7 +31,7 @@ from faultlab.systems.raft.errors import RaftError
 
 log = logging.getLogger("faultlab.raft")
 
-_PATIENCE_S = 30.0
+_DEADLINE_S = 30.0
 _RETRY_S = 0.25
 _REPEAT_S = 2.0
 _TIMEOUT_S = 5.0
@@ -85,7 +85,7 @@ class _Cluster:
         """Finds the current leader and returns its status."""
         names = ", ".join(peer.name for peer in self._others)
         log.info(
-            "looking for the leader of %s among %s, for %.0f s", self._config.cluster, names, _PATIENCE_S
+            "looking for the leader of %s among %s, for %.0f s", self._config.cluster, names, _DEADLINE_S
         )
         for _ in self._attempts("a leader to be found"):
             for peer in self._others:
@@ -152,13 +152,13 @@ class _Cluster:
             return None
 
     def _attempts(self, what: str) -> Iterator[None]:
-        end_s = time.monotonic() + _PATIENCE_S
+        end_s = time.monotonic() + _DEADLINE_S
         while time.monotonic() < end_s:
             yield
             time.sleep(_RETRY_S)
         strangers = ", ".join(sorted(self._strangers))
         raise NotReplaced(
-            f"waited {_PATIENCE_S:.0f} s for {what} of {self._config.cluster!r}; a majority of the other"
+            f"waited {_DEADLINE_S:.0f} s for {what} of {self._config.cluster!r}; a majority of the other"
             f" members ({', '.join(peer.name for peer in self._others)}) has to run"
             + (f", and what answers at {strangers} is not a member's adminPort" if strangers else "")
         )

@@ -41,7 +41,7 @@ from .placement.partition import space_of
 from .placement.shard_map import DIRECTORY, GroupId, ShardMap
 from .replacement.rejoin import Rejoin
 from .router.hot_keys.dispatch import HotKeyDispatcher
-from .router.router import PATIENCE_S, Router
+from .router.router import TIMEOUT_S, Router
 from .service import Service
 from .settings import group_settings
 from .store.mover import Channels, Mover, Pace
@@ -52,7 +52,7 @@ from .versions import NODE_VERSION, version_problem
 
 LOAD_CHANNEL = FIRST_CHANNEL + 4
 TICKS_PER_HEARTBEAT = 5
-_GRACE_S = PATIENCE_S + 1.0
+_GRACE_S = TIMEOUT_S + 1.0
 """How long a group is kept after the map has dropped it."""
 _TICKS_PER_POLL = 10
 """The poll interval for state that triggers no events."""

@@ -8,9 +8,9 @@ server and the members' statuses, so a restarted operator resumes it.
 from faultlab_operator.systems.raft.membership.keeper import MembershipKeeper
 from faultlab_operator.systems.raft.membership.words import (
     SETTLED,
-    Outcome,
+    MembershipResult,
     membership_condition,
     membership_events,
 )
 
-__all__ = ["SETTLED", "MembershipKeeper", "Outcome", "membership_condition", "membership_events"]
+__all__ = ["SETTLED", "MembershipKeeper", "MembershipResult", "membership_condition", "membership_events"]

@@ -10,7 +10,7 @@ from faultlab_operator.children.peer_key import PeerKeys
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberRefused, MemberUnreachable
 from faultlab_operator.services import Services
-from faultlab_operator.systems.raft.admin_commands import change_membership, patience_s
+from faultlab_operator.systems.raft.admin_commands import change_membership, command_timeout_s
 from faultlab_operator.systems.raft.children import raft_selector
 from faultlab_operator.systems.raft.membership.configuration import (
     believed_leader,
@@ -24,7 +24,7 @@ from faultlab_operator.systems.raft.membership.refusals import (
     next_refusal,
     replaced_pods,
 )
-from faultlab_operator.systems.raft.membership.words import Outcome
+from faultlab_operator.systems.raft.membership.words import MembershipResult
 from faultlab_operator.systems.raft.resource import RaftCluster
 
 log = logging.getLogger(__name__)
@@ -48,7 +48,9 @@ class MembershipKeeper:
     def forget(self, key: Key) -> None:
         self._cleared.pop(key, None)
 
-    async def settle(self, key: Key, cluster: RaftCluster, pods: Pods, pods_now: int | None) -> Outcome:
+    async def settle(
+        self, key: Key, cluster: RaftCluster, pods: Pods, pods_now: int | None
+    ) -> MembershipResult:
         """Sends the leader any desired change, and returns the plan for the child resources.
 
         Comes before the children are applied: pods that join find their ids in the ConfigMap, and pods
@@ -58,7 +60,9 @@ class MembershipKeeper:
         if self._is_quiet(cluster, views, pods, pods_now):
             leader = believed_leader(views)
             configuration = known_configuration(cluster, leader)
-            return Outcome(configuration, leader, rendered(cluster, configuration, pods_now, shrink=False))
+            return MembershipResult(
+                configuration, leader, rendered(cluster, configuration, pods_now, shrink=False)
+            )
         # Polled statuses may be seconds old, and this decision needs current ones.
         views = await self._services.members.refresh(key)
         leader = believed_leader(views)
@@ -74,9 +78,9 @@ class MembershipKeeper:
                 configuration = reply.configuration
         shrink = is_confirmed(views, wanted_names(cluster))
         membership = rendered(cluster, configuration, pods_now, shrink=shrink)
-        return Outcome(configuration, leader, membership, refusal, waiting_for)
+        return MembershipResult(configuration, leader, membership, refusal, waiting_for)
 
-    async def tidy(self, key: Key, cluster: RaftCluster, pods: Pods, outcome: Outcome) -> None:
+    async def tidy(self, key: Key, cluster: RaftCluster, pods: Pods, outcome: MembershipResult) -> None:
         """Ends pods whose members were replaced, and deletes the volumes of members that were removed.
 
         Comes after the children were applied. Raises KubeError.
@@ -110,7 +114,7 @@ class MembershipKeeper:
         if base is None:
             return None, ""
         try:
-            timeout_s = patience_s(cluster.spec.election_timeout.ms / 1000)
+            timeout_s = command_timeout_s(cluster.spec.election_timeout.ms / 1000)
             reply = await change_membership(
                 self._services.http, base, self._keys.proof(key), order, timeout_s
             )
@@ -123,7 +127,9 @@ class MembershipKeeper:
         waits = "" if reply.reached else f"{leader.member} waits for {reply.waiting_for or 'the others'}"
         return reply, waits
 
-    async def _clear_volumes(self, key: Key, cluster: RaftCluster, pods: Pods, outcome: Outcome) -> None:
+    async def _clear_volumes(
+        self, key: Key, cluster: RaftCluster, pods: Pods, outcome: MembershipResult
+    ) -> None:
         """Deletes unused volumes, so that members added later start empty and no storage is wasted."""
         count = outcome.membership.pods
         done = (cluster.metadata.uid, count)

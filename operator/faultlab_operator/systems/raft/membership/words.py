@@ -28,7 +28,7 @@ BLOCKED: Final = "ReplacementBlocked"
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class MembershipResult:
     """The outcome of a membership reconcile."""
 
     configuration: ConfigurationStatus | None
@@ -43,7 +43,7 @@ class Outcome:
     """The reason why the leader waits or could not be reached; empty if it has nothing to do."""
 
 
-def membership_condition(cluster: RaftCluster, outcome: Outcome) -> ConditionValue:
+def membership_condition(cluster: RaftCluster, outcome: MembershipResult) -> ConditionValue:
     """The condition `MembershipSettled`."""
     configuration, wanted = outcome.configuration, wanted_names(cluster)
     if configuration is None:
@@ -96,7 +96,7 @@ def _change(before: RaftClusterStatus, after: RaftClusterStatus) -> str:
     return "; ".join(words)
 
 
-def _refused(refusal: Refusal, outcome: Outcome) -> ConditionValue:
+def _refused(refusal: Refusal, outcome: MembershipResult) -> ConditionValue:
     why = f" ({refusal.why})" if refusal.why else ""
     if refusal.blocked:
         clauses = [f"{refusal.name} must be replaced{why}, but not now: {refusal.blocked}"]

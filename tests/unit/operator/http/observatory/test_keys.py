@@ -55,7 +55,7 @@ async def test_no_answer_is_reported_to_be_none(
 async def test_a_member_that_says_nothing_is_not_waited_for(
     http: aiohttp.ClientSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(keys, "PATIENCE_S", 0.1)
+    monkeypatch.setattr(keys, "TIMEOUT_S", 0.1)
     with serving(lambda _: b"") as member:
         found = await answer_of(http, "redis", at(member.port), Request("k", "v"))
     assert "may have been written" in found.error

@@ -54,7 +54,7 @@ def kube() -> FakeKube:
 
 @pytest.fixture
 def lab(tmp_path: Path, kube: FakeKube, monkeypatch: pytest.MonkeyPatch) -> Lab:
-    monkeypatch.setattr(child, "PATIENCE_S", None)  # How fast the machine is must not matter.
+    monkeypatch.setattr(child, "TIMEOUT_S", None)  # How fast the machine is must not matter.
     lab = make_lab(tmp_path, scenarios_dir=SCENARIOS.folder)
     lab.services = replace(lab.services, kube=kube)  # type: ignore[arg-type]
     lab.cache.put({"kind": "Namespace", "metadata": {"name": "lab", "labels": {CHAOS: "enabled"}}})

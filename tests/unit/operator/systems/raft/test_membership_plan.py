@@ -20,7 +20,11 @@ from faultlab_operator.systems.raft.membership.configuration import (
 )
 from faultlab_operator.systems.raft.membership.plan import number_of, rendered, request
 from faultlab_operator.systems.raft.membership.refusals import next_refusal, replaced_pods
-from faultlab_operator.systems.raft.membership.words import Outcome, membership_condition, membership_events
+from faultlab_operator.systems.raft.membership.words import (
+    MembershipResult,
+    membership_condition,
+    membership_events,
+)
 
 from tests.unit.operator.fake_members import configured
 
@@ -221,11 +225,11 @@ def test_a_pod_is_ended_once_its_name_has_another_id() -> None:
     assert replaced_pods(after, [pod("demo-1", EXIT_DATA)]) == [], "one made anew is another"
 
 
-def outcome(configuration: ConfigurationStatus, **more: Any) -> Outcome:
+def outcome(configuration: ConfigurationStatus, **more: Any) -> MembershipResult:
     leader = view("demo-0", configuration, commit_index=4000, peers=more.pop("peers", {})).status
     pods = more.pop("pods", len(ids(configuration)))
     membership = rendered(cluster(), configuration, pods, shrink=False)
-    return Outcome(configuration, leader, membership, **more)
+    return MembershipResult(configuration, leader, membership, **more)
 
 
 def test_the_condition_says_how_far_it_is() -> None:

@@ -12,7 +12,7 @@ from faultlab.contract.run import MemberView
 from faultlab_operator.api import RaftCluster, RaftClusterStatus
 from faultlab_operator.core import rfc3339
 from faultlab_operator.systems.raft.children import founding
-from faultlab_operator.systems.raft.membership import Outcome
+from faultlab_operator.systems.raft.membership import MembershipResult
 from faultlab_operator.systems.raft.rollout import CLOSE, Member, next_to_restart, observe_members
 from faultlab_operator.systems.raft.status import (
     STUCK_AFTER_S,
@@ -227,7 +227,7 @@ class Story:
         self, found: list[dict[str, Any]], seen: dict[str, MemberView], wanted: str = NEW
     ) -> RaftClusterStatus:
         before = self.cluster.status
-        outcome = Outcome(configured(0, NAMES), seen[LEADER].status, founding(self.cluster, 3))
+        outcome = MembershipResult(configured(0, NAMES), seen[LEADER].status, founding(self.cluster, 3))
         members = observe_members(NAMES, found, wanted, seen)
         after = cluster_status(self.cluster, summarise(seen), members, outcome, now=NOW)
         news = rollout_event(before, after)

@@ -24,11 +24,11 @@ from tests.support.free_ports import free_ports
 from tests.unit.workloads.systems.raft import nursery
 
 PROGRAM = "from faultlab.node import main; main()"
-PATIENCE_S = 60
+TIMEOUT_S = 60
 """Only ends a test that fails: on a busy machine a start of Python alone can take 20 s."""
 
 
-def wait_for(what: str, condition: Callable[[], Any], deadline_s: float = PATIENCE_S) -> Any:
+def wait_for(what: str, condition: Callable[[], Any], deadline_s: float = TIMEOUT_S) -> Any:
     """The condition's first true value; fails with `what` when it does not come in time."""
     end = time.monotonic() + deadline_s
     while time.monotonic() < end:
@@ -160,7 +160,7 @@ class Cluster:
         self.settings = steady
         self.leader()
         self.signal(0, signal.SIGTERM)
-        self.processes[0].wait(PATIENCE_S)
+        self.processes[0].wait(TIMEOUT_S)
         del self.processes[0]
         self.leader()
         self.start(0)
@@ -197,7 +197,7 @@ class Cluster:
             return error.code, json.loads(error.read())
 
     def change_members(
-        self, indexes: Sequence[int], replace: Sequence[str] = (), deadline_s: float = PATIENCE_S
+        self, indexes: Sequence[int], replace: Sequence[str] = (), deadline_s: float = TIMEOUT_S
     ) -> None:
         """As the operator does it: asks whoever leads, again and again, until it is reached. Learners are
         started under their new ids."""
@@ -230,7 +230,7 @@ class Cluster:
 
     def events(self, index: int) -> list[dict[str, Any]]:
         """All events until now."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.admin_ports[index], timeout=PATIENCE_S)
+        connection = http.client.HTTPConnection("127.0.0.1", self.admin_ports[index], timeout=TIMEOUT_S)
         with contextlib.closing(connection):
             connection.request("GET", "/events")
             stream = connection.sock
@@ -242,7 +242,7 @@ class Cluster:
                     lines.extend(response)
         return [json.loads(line[6:]) for line in lines if line.startswith(b"data: ")]
 
-    def leader(self, deadline_s: float = PATIENCE_S) -> int:
+    def leader(self, deadline_s: float = TIMEOUT_S) -> int:
         """The member that all running ones follow, once they agree."""
 
         def agreed() -> list[int]:

@@ -194,7 +194,7 @@ def test_a_replacement_that_finds_no_leader_says_so_and_hears_ctrl_c(tmp_path: P
 
 @pytest.mark.parametrize("answer", [b"-ERR what?\r\n", b"HTTP/1.0 200 OK\r\n\r\n<html>"])
 def test_what_is_no_admin_port_is_named(answer: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(replacement, "_PATIENCE_S", 0.1)
+    monkeypatch.setattr(replacement, "_TIMEOUT_S", 0.1)
     with socket.create_server(("127.0.0.1", 0)) as stranger:
 
         def serve() -> None:

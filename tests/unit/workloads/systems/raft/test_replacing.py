@@ -130,7 +130,7 @@ def test_without_a_majority_of_the_others_nobody_is_replaced(make_cluster: MakeC
     cluster.kill(1)
     cluster.wait_for("the leader steps down", lambda: cluster.status(0)["role"] != "leader")
     program = (
-        "import faultlab.systems.raft.replacement as r; r._PATIENCE_S = 1.0\n"
+        "import faultlab.systems.raft.replacement as r; r._DEADLINE_S = 1.0\n"
         "from faultlab.node import main; main()"
     )
     cluster.config_path(2).write_text(cluster.config_path(0).read_text().replace("data-0", "data-2"))

@@ -14,7 +14,7 @@ from .hosted import Hosted
 from .world import Disaster, Invariant, Move
 
 _VALUES: Final = {"P1": "red", "P2": "blue"}
-_MAX_PATIENCE_TICKS: Final = 20
+_MAX_TIMEOUT_TICKS: Final = 20
 _CALM_BALLOTS: Final = 2
 """The first may be refused, which tells the proposer how high to go."""
 _AGREEMENT: Final = Invariant("agreement", "Once a value is chosen, no other ever is.")
@@ -141,7 +141,7 @@ class ThreeAcceptors(Hosted):
         if proposer not in self._unanswered:
             self._unanswered.add(proposer)
             self.request(self.new_client(), proposer, "PROPOSE", _VALUES[proposer])
-        for _ in range(_MAX_PATIENCE_TICKS):
+        for _ in range(_MAX_TIMEOUT_TICKS):
             if self.states[proposer].ballot != before:
                 break
             self.tick(proposer)

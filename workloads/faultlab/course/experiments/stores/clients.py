@@ -10,7 +10,7 @@ from faultlab.sim.loop import MS
 
 from .store import Store
 
-PATIENCE_NS = 2000 * MS
+TIMEOUT_NS = 2000 * MS
 """How long a client waits for a reply."""
 _WAY_NS = 4 * MS // 5
 """Between a client and the member that it asks, which is always near. It is longer than the way between
@@ -70,7 +70,7 @@ class Clients:
         self.history.append(invocation)
         call = Call(invocation, lambda call, result: self._loop.after(_WAY_NS, self._complete, call, result))
         self._loop.after(_WAY_NS, self._store.submit, member, args, call)
-        self._loop.after(PATIENCE_NS, self._complete, call, "-TIMEOUT no reply")
+        self._loop.after(TIMEOUT_NS, self._complete, call, "-TIMEOUT no reply")
         return call
 
     def _complete(self, call: Call, result: Any) -> None:

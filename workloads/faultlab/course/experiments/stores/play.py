@@ -16,7 +16,7 @@ from faultlab.sim.loop import MS
 from faultlab.sim.trace import Trace
 
 from . import script as s
-from .clients import PATIENCE_NS, Call, Clients
+from .clients import TIMEOUT_NS, Call, Clients
 from .narrator import CROWD, Narrator, vector_text
 from .store import Store, counted, listed
 
@@ -173,10 +173,10 @@ class Play:
         self._narrator.show_client(client, "waits")
         if action.show == "messages":
             self._narrator.say(f"{client} asks {member} to {verb} {rest}.", [arrows.pop()])
-        self._narrator.run(self._loop.now + PATIENCE_NS + MS, lambda: call.outcome != "invoke")
+        self._narrator.run(self._loop.now + TIMEOUT_NS + MS, lambda: call.outcome != "invoke")
         reply = _reply(call)
         self._narrator.show_client(client, f"got {reply}", failed=call.outcome != "ok")
-        if call.took_ns < PATIENCE_NS:
+        if call.took_ns < TIMEOUT_NS:
             arrows.append(Message(source=member, target=client, label=reply))
         if isinstance(action, s.Query):
             note = self._note_query(call)
@@ -233,7 +233,7 @@ class Play:
             self._narrator.run(began_ns + (number + 1) * traffic.ms * MS // traffic.requests)
         self._store.after_traffic()
         self._narrator.run(
-            self._loop.now + PATIENCE_NS + MS, lambda: all(call.outcome != "invoke" for call in calls)
+            self._loop.now + TIMEOUT_NS + MS, lambda: all(call.outcome != "invoke" for call in calls)
         )
         failed = sum(call.outcome != "ok" for call in calls)
         requests = counted(len(calls), "read" if traffic.reads else "write")
@@ -248,7 +248,7 @@ class Play:
 def _reply(call: Call) -> str:
     """Returns what the client got, in a few words."""
     if call.outcome != "ok":
-        return "an error" if call.took_ns < PATIENCE_NS else "no reply"
+        return "an error" if call.took_ns < TIMEOUT_NS else "no reply"
     if call.invocation.f in ("write", "update"):
         return "OK"
     if isinstance(call.value, list):

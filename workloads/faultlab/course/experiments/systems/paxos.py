@@ -44,7 +44,7 @@ class _PacedProposer(Proposer):
         before = self.durable.ballot
         super().prepare()
         if self.durable.ballot != before:
-            self.patience = self.rng.randint(*self.pause_ticks)
+            self.ticks_left = self.rng.randint(*self.pause_ticks)
 
 
 class _Scheduler(Transport):

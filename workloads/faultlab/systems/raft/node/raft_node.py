@@ -127,7 +127,7 @@ class RaftNode:
         self._follow_configuration()
 
     def submit(self, kind: Kind, command: bytes, slot: Slot) -> None:
-        """A request of a client of this member; answered within `requests.patience_s` and a little."""
+        """A request of a client of this member; answered within `requests.timeout_s` and a little."""
         if command.startswith(PREFIX):
             self._lock_waiters.add(command, slot)
         elif self._stale_reads and kind is Kind.READ:

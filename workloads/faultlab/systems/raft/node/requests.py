@@ -75,7 +75,7 @@ class Requests:
         self._lease = config.reads == "lease"
         self._reads_anywhere = config.reads == "follower"
         self._keep_s = _KEPT_HEARTBEATS * config.heartbeat_interval_ms / 1000
-        self.patience_s = max(2.0, 4 * config.election_timeout_ms / 1000)
+        self.timeout_s = max(2.0, 4 * config.election_timeout_ms / 1000)
         """How long a request may stay undecided before its client gets an unknown outcome."""
         self._own: list[Request] = []
         self._forwarded: list[Request] = []
@@ -105,14 +105,14 @@ class Requests:
         now_s = self._scheduler.time()
         if keep and not self.kept:
             self.kept, self._kept_since_s = True, now_s
-        too_long = self.kept and now_s - self._kept_since_s >= self.patience_s / 2
+        too_long = self.kept and now_s - self._kept_since_s >= self.timeout_s / 2
         if keep and not too_long:
             return
         own, self._own = self._own, []
         forwarded, self._forwarded = self._forwarded, []
         kept, self.kept = self.kept, False
         self._bytes = 0
-        deadline_s = (self._kept_since_s if kept else now_s) + self.patience_s
+        deadline_s = (self._kept_since_s if kept else now_s) + self.timeout_s
         if too_long:
             _refuse(own + forwarded, _KEPT_TOO_LONG)
         elif self._core.role == "leader":
@@ -127,7 +127,7 @@ class Requests:
     def pass_time(self) -> None:
         """Expires keys that are due; called periodically."""
         if self._deadlines.are_due():
-            self._serve([], self._scheduler.time() + self.patience_s)
+            self._serve([], self._scheduler.time() + self.timeout_s)
 
     def can_go_on(self) -> bool:
         """Whether the held requests can be released."""

@@ -31,7 +31,7 @@ _IN_MEMORY_BYTES = 4 * 1024 * 1024
 """The end of the log that stays in memory when no follower is known to lack more. A follower that is further
 behind when the leader changes, or a new member, gets a snapshot."""
 
-_PATIENCE = 2
+_RESTORE_FACTOR = 2
 """While a follower is being brought back by a snapshot, the next one is taken at so many times
 `snapshot_log_bytes`: with the second one after it the file is gone, and a slow follower begins anew. Until
 then all that follows its snapshot stays in memory: about 4 times `snapshot_log_bytes`."""
@@ -122,7 +122,11 @@ class Snapshotting:
         grown = self._storage.bytes_behind_snapshot
         if grown < self._limit_bytes or self._store.applied_index <= self._core.snapshot.index:
             return False
-        return grown >= _PATIENCE * self._limit_bytes or not self._core.restoring_follower or self.log_is_full
+        return (
+            grown >= _RESTORE_FACTOR * self._limit_bytes
+            or not self._core.restoring_follower
+            or self.log_is_full
+        )
 
     def evict(self) -> None:
         """Frees the memory of old entries, except while a leader's snapshot is being loaded."""

@@ -1,7 +1,7 @@
 """Deterministic simulation of a Raft cluster: thousands of disasters a minute, each from one seed."""
 
 from faultlab.sim.action import Action
-from faultlab.sim.outcome import Outcome
+from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.simulation import Simulation
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.rules import RULES
@@ -18,7 +18,7 @@ __all__ = [
     "SIMULATION",
     "Action",
     "Options",
-    "Outcome",
+    "SimulationOutcome",
     "Trace",
     "TraceEvent",
     "draw",

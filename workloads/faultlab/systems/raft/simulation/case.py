@@ -2,7 +2,7 @@
 
 from faultlab.sim.action import Action
 from faultlab.sim.case import Case
-from faultlab.sim.outcome import Outcome
+from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.trace import Trace
 from faultlab.systems.raft.rules import Rule, rule_named
 
@@ -21,7 +21,7 @@ class RaftCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown_f
     plan: tuple[Action, ...]
     rule: Rule | None = None
 
-    def simulate(self, trace: Trace | None) -> Outcome:
+    def simulate(self, trace: Trace | None) -> SimulationOutcome:
         """Runs this case and returns its outcome."""
         return simulate(self.seed, self.options, plan=self.plan, break_rule=self.rule, trace=trace)
 

@@ -15,7 +15,7 @@ import msgspec
 
 from faultlab.checker import check
 from faultlab.sim.action import Action
-from faultlab.sim.outcome import Outcome
+from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.runner import collect_garbage_afterwards, run_phases
 from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace
@@ -38,14 +38,14 @@ def simulate(
     plan: Sequence[Action] | None = None,
     break_rule: Rule | None = None,
     trace: Trace | None = None,
-) -> Outcome:
+) -> SimulationOutcome:
     """Runs one seed. Options and plan are drawn from it where they are not given; `break_rule` switches one
     guard off in all members; `trace` is called with every event."""
     with collect_garbage_afterwards():
         return RaftRun(seed, options, plan, break_rule, trace).outcome()
 
 
-def run_seed(seed: int, break_rule: str | None = None) -> Outcome:
+def run_seed(seed: int, break_rule: str | None = None) -> SimulationOutcome:
     """Simulates a seed and drops the history, so that the outcome is cheap to send between processes."""
     return msgspec.structs.replace(simulate(seed, break_rule=rule_named(break_rule)), history=())
 
@@ -97,7 +97,7 @@ class RaftRun:
         self._faults = RaftFaults(self.world, self._supervisor, self._pool, plan)
         self.recovery = Recovery(self.world, self._supervisor, self._pool)
 
-    def outcome(self) -> Outcome:
+    def outcome(self) -> SimulationOutcome:
         """Runs it."""
         return run_phases(
             self.world,

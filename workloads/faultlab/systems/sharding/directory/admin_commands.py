@@ -16,7 +16,7 @@ if TYPE_CHECKING:  # not loaded: aiohttp takes its time
     from faultlab.runtime.admin import Action
 
 _POLL_S = 0.01
-_PATIENCE_S = 2.0
+_TIMEOUT_S = 2.0
 _T = TypeVar("_T")
 
 
@@ -60,7 +60,7 @@ class AdminCommands:
 
     async def _change(self, how: Callable[[ShardMap], ShardMap]) -> bool:
         """Whether the map is as wanted; `how` gives the same map where nothing is to be changed."""
-        for _ in range(int(_PATIENCE_S / _POLL_S)):
+        for _ in range(int(_TIMEOUT_S / _POLL_S)):
             old = self._maps.current
             assert old is not None
             new = how(old)

@@ -17,7 +17,7 @@ from ..directory.maps import Maps
 from ..placement.shard_map import GroupId
 from ..store.shard_store import ELSEWHERE
 from .failures import Failure, read_failed, write_failed
-from .router import PATIENCE_S, Router
+from .router import TIMEOUT_S, Router
 from .rule_book import KNOWING
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -120,7 +120,7 @@ class ByKeys:
                 ruled.append(at)
             else:
                 by_group.setdefault(self._shards.maps.group_of(word[0]), []).append(at)
-        deadline_s = self._shards.time_s() + PATIENCE_S
+        deadline_s = self._shards.time_s() + TIMEOUT_S
         self._waiting = len(by_group) + bool(ruled)
         if ruled:
             self._send_each(ruled)

@@ -31,7 +31,7 @@ from .covering import COVERED
 from .envelope import is_for_readers, kind_of, unwrap, wrap
 from .rule_book import RuleBook
 
-PATIENCE_S = 2.0
+TIMEOUT_S = 2.0
 """The time limit for routing a request."""
 _FIRST_REST_S = 0.002
 _LONGEST_REST_S = 0.02
@@ -147,11 +147,11 @@ class Router:
 
     def submit(self, kind: Kind, command: bytes, key: bytes, slot: Slot) -> None:
         """A request on one key, or on several of the same shard."""
-        self._send(Request(self, kind, command, key, None, slot, self._timer.time() + PATIENCE_S))
+        self._send(Request(self, kind, command, key, None, slot, self._timer.time() + TIMEOUT_S))
 
     def ask(self, group: GroupId, kind: Kind, command: bytes, slot: Slot) -> None:
         """A request of the store itself, for one group."""
-        deadline_s = self._timer.time() + PATIENCE_S
+        deadline_s = self._timer.time() + TIMEOUT_S
         self._send(Request(self, kind, command, None, group, slot, deadline_s, own=True))
 
     def send_part(self, group: GroupId, kind: Kind, command: bytes, slot: Slot, deadline_s: float) -> None:
@@ -355,7 +355,7 @@ class Router:
 
     def _flush(self) -> None:
         outgoing, self._outgoing = self._outgoing, {}
-        deadline_s = self._timer.time() + PATIENCE_S
+        deadline_s = self._timer.time() + TIMEOUT_S
         for node, requests in outgoing.items():
             self._forwarder.forward(node, requests, deadline_s)
 

@@ -2,7 +2,7 @@
 
 from faultlab.sim.action import Action
 from faultlab.sim.case import Case
-from faultlab.sim.outcome import Outcome
+from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace
 from faultlab.systems.sharding.store.rules import rule_named
@@ -22,7 +22,7 @@ class ShardsCase(Case, frozen=True, kw_only=True, rename="camel", forbid_unknown
     options: Options
     plan: tuple[Action, ...]
 
-    def simulate(self, trace: Trace | None) -> Outcome:
+    def simulate(self, trace: Trace | None) -> SimulationOutcome:
         """Runs this case and returns its outcome."""
         return simulate(self.seed, self.options, self.plan, self.rule, trace)
 
@@ -44,6 +44,6 @@ def case_of(seed: int, rule: str | None = None) -> ShardsCase:
     return ShardsCase(seed=seed, options=options, plan=plan, rule=rule_named(rule))
 
 
-def run_seed(seed: int, rule: str | None = None) -> Outcome:
+def run_seed(seed: int, rule: str | None = None) -> SimulationOutcome:
     """Runs the seed."""
     return case_of(seed, rule).run()

@@ -11,7 +11,7 @@ from faultlab.history.events import EventType
 from faultlab.runtime.resp.encoder import Result
 from faultlab.sim.action import Action
 from faultlab.sim.loop import MS
-from faultlab.sim.outcome import Outcome
+from faultlab.sim.outcome import SimulationOutcome
 from faultlab.sim.runner import collect_garbage_afterwards, run_phases
 from faultlab.sim.streams import Streams
 from faultlab.sim.trace import Trace
@@ -58,7 +58,7 @@ class StoreClientPool(ClientPool):
 
 def simulate(
     seed: int, options: Options, plan: Sequence[Action], rule: str | None = None, trace: Trace | None = None
-) -> Outcome:
+) -> SimulationOutcome:
     """Runs one seed; `rule` is switched off in all nodes, `trace` is called with every event."""
     with collect_garbage_afterwards():
         return _run(seed, options, plan, rule, trace)
@@ -66,7 +66,7 @@ def simulate(
 
 def _run(
     seed: int, options: Options, plan: Sequence[Action], rule: str | None, trace: Trace | None
-) -> Outcome:
+) -> SimulationOutcome:
     streams = Streams(seed)
     world = ShardsWorld(streams, options, rule, trace)
     keys = tuple(f"{family}{number}" for family in _FAMILIES for number in range(options.clients.keys))

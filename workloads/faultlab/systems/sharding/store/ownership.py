@@ -20,7 +20,7 @@ from ..placement.intervals import NOTHING, Intervals, holds
 from ..placement.shard_map import GroupId
 from ..placement.space import HASHES, SLOTS, Space, hashed_part
 
-Outcome: TypeAlias = Literal["gave", "kept", "took", "refused"]
+Settlement: TypeAlias = Literal["gave", "kept", "took", "refused"]
 
 MAX_SETTLED = 256
 """The number of finished moves that are remembered, so that retries get the same answer."""
@@ -62,11 +62,11 @@ class Ownership(msgspec.Struct, array_like=True):
     taking: Taking | None = None
     gone: tuple[tuple[Intervals, GroupId], ...] = ()
     """Where places went that were owned once, the latest first."""
-    settled: dict[int, Outcome] = {}
+    settled: dict[int, Settlement] = {}
     map_version: int = 0
     """Members with an older map do not serve clients: they would take a part of a counter for the whole."""
 
-    def settle(self, move: int, outcome: Outcome) -> None:
+    def settle(self, move: int, outcome: Settlement) -> None:
         """A move is over."""
         self.settled[move] = outcome
         while len(self.settled) > MAX_SETTLED:

@@ -23,13 +23,17 @@ class Sql(NamedTuple):
     """Parameters in addition to the transaction's."""
 
 
-class Outcome(NamedTuple):
+class TransactionResult(NamedTuple):
     """The result of a Transaction."""
 
     refusal: str | None = None
     """None if it was committed or prepared."""
     rows: Sequence[Sequence[Any]] = ()
     """The rows of its last statement."""
+
+
+Outcome = TransactionResult
+"""Its name in the exercise files of earlier releases."""
 
 
 class Install(NamedTuple):
@@ -39,7 +43,7 @@ class Install(NamedTuple):
 
 
 class Transaction(NamedTuple):
-    """Runs statements atomically; returns an Outcome."""
+    """Runs statements atomically; returns an TransactionResult."""
 
     statements: Sequence[Sql]
     values: Mapping[str, Any] = {}

@@ -17,10 +17,10 @@ from .commands import (
     Fetch,
     Finish,
     Install,
-    Outcome,
     Prepared,
     Publish,
     Transaction,
+    TransactionResult,
 )
 
 _SLOW_EVERY: Final = 7
@@ -86,7 +86,7 @@ class FakePostgres(Fake):
                 )
         self.installed = True
 
-    def _transact(self, transaction: Transaction) -> Outcome:
+    def _transact(self, transaction: Transaction) -> TransactionResult:
         self._touched, changes = set(), self._db.total_changes
         self._db.execute("BEGIN")
         try:
@@ -100,16 +100,16 @@ class FakePostgres(Fake):
         finally:
             self._db.rollback()
 
-    def _run(self, transaction: Transaction) -> Outcome:
+    def _run(self, transaction: Transaction) -> TransactionResult:
         rows: list[Any] = []
         for statement in transaction.statements:
             cursor = self._db.execute(statement.text, {**transaction.values, **statement.values})
             rows = cursor.fetchall()
             if any(self._touched & locked for _, locked in self.prepared.values()):
-                return Outcome(LOCKED)
+                return TransactionResult(LOCKED)
             if statement.otherwise and not rows and cursor.rowcount <= 0:
-                return Outcome(statement.otherwise)
-        return Outcome(None, rows)
+                return TransactionResult(statement.otherwise)
+        return TransactionResult(None, rows)
 
 
 class _Log:

@@ -17,9 +17,9 @@ from .commands import (
     Finish,
     Install,
     ListPrepared,
-    Outcome,
     Prepared,
     Transaction,
+    TransactionResult,
 )
 
 _MAX_CONNECTIONS: Final = 24
@@ -96,7 +96,7 @@ async def _run(cursor: Cursor, command: Install | Transaction | Finish | ListPre
     return [Prepared(*row) for row in await cursor.fetchall()]
 
 
-async def _transact(cursor: Cursor, transaction: Transaction) -> Outcome:
+async def _transact(cursor: Cursor, transaction: Transaction) -> TransactionResult:
     """Sends all statements in one round trip, and the commit in a second if it depends on their results."""
     commits_at_once = _may_commit_at_once(transaction)
     text, values = _query_of(transaction)
@@ -106,14 +106,14 @@ async def _transact(cursor: Cursor, transaction: Transaction) -> Outcome:
     except (errors.LockNotAvailable, errors.DeadlockDetected):
         if not commits_at_once:
             await cursor.execute("ROLLBACK")
-        return Outcome(LOCKED)
+        return TransactionResult(LOCKED)
     for number, statement in enumerate(transaction.statements):
         if number or not commits_at_once:
             cursor.nextset()
         if statement.otherwise and not cursor.rowcount:
             if not commits_at_once:
                 await cursor.execute("ROLLBACK")
-            return Outcome(statement.otherwise)
+            return TransactionResult(statement.otherwise)
     rows = await cursor.fetchall() if cursor.description else []
     if transaction.moment:
         moment(transaction.moment)
@@ -121,7 +121,7 @@ async def _transact(cursor: Cursor, transaction: Transaction) -> Outcome:
         await cursor.execute(sql.SQL("PREPARE TRANSACTION {}").format(transaction.prepare_as))
     elif not commits_at_once:
         await cursor.execute("COMMIT")
-    return Outcome(None, rows)
+    return TransactionResult(None, rows)
 
 
 def _query_of(transaction: Transaction) -> tuple[str, list[Any]]:

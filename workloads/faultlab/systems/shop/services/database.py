@@ -8,7 +8,7 @@ import msgspec
 from faultlab.contract.shop import Order
 
 from ..member import Member
-from ..servers.commands import Install, Outcome, Sql, Transaction
+from ..servers.commands import Install, Sql, Transaction, TransactionResult
 from .contract import Service
 
 DUPLICATE: Final = "duplicate"
@@ -40,9 +40,9 @@ class Database:
         values = {**msgspec.structs.asdict(order), "price": order.price, "at": self._member.clock()}
         return Transaction(statements, values)
 
-    async def run(self, transaction: Transaction) -> Outcome:
+    async def run(self, transaction: Transaction) -> TransactionResult:
         """Runs a transaction once. Raises Unavailable."""
-        outcome: Outcome = await self._member.execute(self.server, transaction)
+        outcome: TransactionResult = await self._member.execute(self.server, transaction)
         return outcome
 
     async def query(self, statement: Sql, **values: Any) -> Sequence[Sequence[Any]]:

@@ -17,7 +17,7 @@ from ..messaging.outbox import Relay, enqueue
 from ..messaging.publisher import Publisher
 from ..messaging.routes import CANCELLING, PLACED, UNDONE, reactions
 from ..rules import BrokenRule
-from ..servers.commands import LOCKED, Delivery, Envelope, Outcome, Sql, Transaction
+from ..servers.commands import LOCKED, Delivery, Envelope, Sql, Transaction, TransactionResult
 from ..services.contract import STEPS, moment_before, result_of
 from ..services.database import DUPLICATE, Database, once
 
@@ -44,11 +44,11 @@ class _Worker:
     async def _handle(self, delivery: Delivery) -> None:
         raise NotImplementedError
 
-    async def commit(self, order: Order, *statements: Sql) -> Outcome:
+    async def commit(self, order: Order, *statements: Sql) -> TransactionResult:
         """Tries a transaction until the database commits or refuses it."""
         while True:
             transaction = self._database.transaction(order, statements)
-            outcome: Outcome = await self._member.insist(self._database.server, transaction)
+            outcome: TransactionResult = await self._member.insist(self._database.server, transaction)
             if outcome.refusal != LOCKED:
                 self._relay.nudge(statements)
                 return outcome
@@ -70,7 +70,7 @@ class SagaStep(_Worker):
         else:
             await self._compensate(envelope.order, cancelled=envelope.cancelled)
 
-    async def commit_once(self, order: Order, key: str, effects: Sequence[Sql]) -> Outcome:
+    async def commit_once(self, order: Order, key: str, effects: Sequence[Sql]) -> TransactionResult:
         """The idempotent consumer: commits a message's effects, unless the inbox has its key already.
 
         Key and effects share one transaction. With two, a crash between them would lose or repeat the work.
@@ -123,7 +123,7 @@ class SagaStep(_Worker):
 
     async def _has_note(self, key: str) -> bool:
         query = Transaction([Sql(_FIND_NOTE)], {"step": key})
-        outcome: Outcome = await self._member.insist(self._database.server, query)
+        outcome: TransactionResult = await self._member.insist(self._database.server, query)
         return bool(outcome.rows)
 
     def _report_duplicate(self, order: Order, action: str) -> None:

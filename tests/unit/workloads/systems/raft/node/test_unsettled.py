@@ -74,7 +74,7 @@ def test_requests_that_are_kept_are_refused_in_time_however_often_the_leader_han
     monkeypatch.setattr(leader.changes, "advance", lambda: leader.core.transfer(heir.member_id))
     trio.run(1)
     answers = [trio.write(leader, "k"), trio.read(leader, "k"), trio.write(follower, "k")]
-    trio.run(round(leader.requests.patience_s * 100))
+    trio.run(round(leader.requests.timeout_s * 100))
     assert [str(answer.results[0]).split()[0] for answer in answers] == ["-BUSY"] * 3
 
 

@@ -8,7 +8,7 @@ import pytest
 from faultlab.sim.trace import Trace, TraceEvent
 from faultlab.systems.raft.simulation.options import Options
 from faultlab.systems.raft.simulation.recovery import Recovery
-from faultlab.systems.raft.simulation.run import Outcome, RaftRun, draw
+from faultlab.systems.raft.simulation.run import RaftRun, SimulationOutcome, draw
 from faultlab.systems.raft.simulation.trouble import KINDS, Trouble, TroubleKind
 
 
@@ -47,7 +47,7 @@ def _end(
     of_leader: bool,
     trace: Trace | None = None,
     **options: bool,
-) -> Outcome:
+) -> SimulationOutcome:
     """A calm run at whose end one of three members is in that trouble, whatever the options can bear."""
 
     def choose(recovery: Recovery) -> tuple[str, ...]:

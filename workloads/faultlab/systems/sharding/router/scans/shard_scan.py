@@ -19,7 +19,7 @@ from faultlab.systems.sharding.placement.shard_map import GroupId, ShardMap
 from faultlab.systems.sharding.router.by_keys import shard_name
 from faultlab.systems.sharding.router.covering import cover
 from faultlab.systems.sharding.router.failures import Failure, read_failed
-from faultlab.systems.sharding.router.router import PATIENCE_S, Router
+from faultlab.systems.sharding.router.router import TIMEOUT_S, Router
 from faultlab.systems.sharding.store.shard_store import ELSEWHERE
 
 _REST_S = 0.01
@@ -91,7 +91,7 @@ class ShardScan:
         self._region = region
         self._command = command
         self._then = then
-        self._deadline_s = timer.time() + PATIENCE_S
+        self._deadline_s = timer.time() + TIMEOUT_S
         self._answers: dict[tuple[GroupId, Intervals], Result] = {}
         self._failures: list[Failure] = []
         self._waiting = 0
