@@ -99,10 +99,14 @@ class Resolver:
             self._fetch(search, progress)
         return self._conclude(search)
 
-    def pull(self, name: str, progress: Progress = no_progress) -> Resolution:
-        """Like `resolve`, but retries a version that was unavailable, and may spend minutes building it."""
+    def pull(self, name: str, progress: Progress = no_progress, *, build: bool = True) -> Resolution:
+        """Like `resolve`, but retries a version that was unavailable, and may spend minutes building it.
+
+        Without `build`, it takes the nearest version instead.
+        """
         search = self._begin(name, ())
-        compiler = shutil.which("go", path=self.settings.search_path) if search.can_be_built() else None
+        may_build = build and search.can_be_built()
+        compiler = shutil.which("go", path=self.settings.search_path) if may_build else None
         if compiler and not search.is_satisfied():
             self._fetch(search, progress, only_fitting=True)
             if not search.is_satisfied():

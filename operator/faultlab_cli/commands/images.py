@@ -148,6 +148,9 @@ def pull(
             metavar="[IMAGE]...", help="Images such as postgres:18 (default: those of the lab's scenarios)."
         ),
     ] = None,
+    no_build: Annotated[
+        bool, typer.Option("--no-build", help="Build nothing: take the nearest version that can be fetched.")
+    ] = False,
 ) -> None:
     """Fetch images from conda-forge. If it lacks a version of etcd and Go is installed, build that."""
     from faultlab_cli import images
@@ -168,7 +171,7 @@ def pull(
                 typer.echo(f"{name}: {built.image().description}")
                 continue
             with images.progress_bar(name, console) as progress:
-                found = resolver.pull(name, progress)
+                found = resolver.pull(name, progress, build=not no_build)
             typer.echo(f"{name}: {found.description}")
             images.warn_of_substitution(found.substitution, console)
 

@@ -147,6 +147,7 @@ def test_only_an_explicit_pull_builds_with_go(tmp_path: Path) -> None:
     assert f"`faultlab images pull {ETCD}` builds it" in Resolver().resolve(ETCD).substitution
     assert "server/v3@v3.6.17: no compiler" in Resolver().pull(ETCD).substitution
     script(tmp_path / "bin" / "go", 'for a; do [ "$last" != -o ] || install -D "$0" "$a"; last=$a; done')
+    assert "etcd 3.4.16 from" in images("pull", "--no-build", ETCD)
     assert Resolver().pull(ETCD).executable("etcdctl")
     assert Resolver().resolve(ETCD).description == "etcd 3.6.17 from its Go module"
 
