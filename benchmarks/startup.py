@@ -17,6 +17,7 @@ from pathlib import Path
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
 from faultlab_cli.cluster.kube import Kube, connect
+from faultlab_cli.lab_manifests import SYSTEM_NAMESPACE
 from faultlab_cli.outputs import file_argument
 
 NAMESPACE = "faultlab"
@@ -50,7 +51,7 @@ def one_round() -> dict[str, float]:
 
 
 def _await_pod(kube: Kube, name: str) -> None:
-    path = f"/api/v1/namespaces/{lab.SYSTEM_NAMESPACE}/pods/{name}"
+    path = f"/api/v1/namespaces/{SYSTEM_NAMESPACE}/pods/{name}"
     deadline = time.monotonic() + READY_TIMEOUT_S
     while time.monotonic() < deadline:
         pod = kube.find(path) or {}

@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 import httpx
 
 from faultlab_cli.cluster.transport import http_client
-from faultlab_cli.lab import IMAGE
+from faultlab_cli.lab_manifests import IMAGE
 from faultlab_kube.kubeconfig import Configured
 
 Object = dict[str, Any]

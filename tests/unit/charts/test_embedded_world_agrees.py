@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from faultlab_cli import lab
+from faultlab_cli import lab_manifests
 
 from tests.unit.charts.chart_lab import Object, one, render
 
@@ -97,8 +97,13 @@ def ignoring_defaults(found: dict[str, Any]) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("kind", "name", "embedded", "differs"),
     [
-        ("Deployment", "faultlab-operator", lab.operator_pod("http://127.0.0.1:1"), OPERATOR_DIFFERS),
-        ("DaemonSet", "faultlab-agent", {**lab.agent_pod()}, AGENT_DIFFERS),
+        (
+            "Deployment",
+            "faultlab-operator",
+            lab_manifests.operator_pod("http://127.0.0.1:1"),
+            OPERATOR_DIFFERS,
+        ),
+        ("DaemonSet", "faultlab-agent", {**lab_manifests.agent_pod()}, AGENT_DIFFERS),
     ],
     ids=["operator", "agent"],
 )
@@ -114,16 +119,16 @@ def test_pod_is_the_charts_but_for_what_is_listed(
 
 def test_the_embedded_agent_has_no_setting_that_the_charts_agent_lacks() -> None:
     chart = one(render(), "DaemonSet", "faultlab-agent")["spec"]["template"]["spec"]["containers"][0]
-    ours = lab.agent_pod()["spec"]["containers"][0]
+    ours = lab_manifests.agent_pod()["spec"]["containers"][0]
     assert chart["command"] == ["faultlab-agent", "--at-end", "ask", "--node", "$(NODE_NAME)"]
-    assert ours["command"] == ["faultlab-agent", "--runtime-root", lab.RUNTIME_ROOT]
+    assert ours["command"] == ["faultlab-agent", "--runtime-root", lab_manifests.RUNTIME_ROOT]
 
 
 def test_both_install_the_same_kinds_accounts_and_namespaces() -> None:
     chart = [each for each in render() if "helm.sh/hook" not in each["metadata"].get("annotations", {})]
-    for ours in lab.objects():
+    for ours in lab_manifests.objects():
         kind, metadata = ours["kind"], ours["metadata"]
-        if kind == "Namespace" and metadata["name"] == lab.SYSTEM_NAMESPACE:
+        if kind == "Namespace" and metadata["name"] == lab_manifests.SYSTEM_NAMESPACE:
             continue  # made by whoever installs the chart, see NOTES.txt
         theirs = one(chart, kind, metadata["name"])
         assert theirs["metadata"].get("namespace") == metadata.get("namespace")

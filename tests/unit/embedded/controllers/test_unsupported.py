@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_cli import lab
+from faultlab_cli import lab_manifests
 from faultlab_embedded.kinds.catalog import builtin_catalog
 from faultlab_embedded.schema.builtin import Schema, schema_of
 from faultlab_embedded.support.classes import Fields
@@ -133,7 +133,7 @@ def test_only_what_is_asked_for_in_vain_is_found(registry: Any, resource: str, t
 
 def own_objects() -> Iterator[Any]:
     """What `faultlab up` starts, what the operator renders, and what the library's scenarios bring along."""
-    yield from (*lab.objects(), *lab.static_pods("http://localhost"))
+    yield from (*lab_manifests.objects(), *lab_manifests.static_pods("http://localhost"))
     for golden in (ROOT / "tests/unit/operator/children/golden").glob("*.yaml"):
         yield from yaml.load_all(golden.read_text(), yaml.CSafeLoader)
     for file in (ROOT / "chaos/scenarios").glob("*.yaml"):
