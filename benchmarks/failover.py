@@ -22,7 +22,8 @@ from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
 from faultlab_cli.cluster.kube import Kube, connect, pod_proxy
 from faultlab_cli.outputs import file_argument
-from faultlab_cli.runs.run import load_scenario, run_scenario
+from faultlab_cli.runs.run import run_scenario
+from faultlab_cli.runs.scenario_file import load_scenario
 
 SCENARIO = Path(__file__).parents[1] / "chaos" / "scenarios" / "raft-leader-partition.yaml"
 NAMESPACE = "faultlab"

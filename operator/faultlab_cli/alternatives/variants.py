@@ -10,7 +10,7 @@ from faultlab_cli.alternatives.expectations import expect_of
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS, SUFFIXES
 from faultlab_cli.runs.overrides import vary
-from faultlab_cli.runs.series import load_series
+from faultlab_cli.runs.scenario_file import load_series
 from faultlab_operator.overrides import MAX_PREVENTED_BY, PREVENT_NOTHING, Document, entries_of
 
 AS_WRITTEN: Final = "As written"

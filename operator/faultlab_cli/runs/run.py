@@ -23,7 +23,6 @@ from faultlab_cli.cluster.operator_pod import OperatorAway, OperatorPod
 from faultlab_cli.cluster.page import page_of
 from faultlab_cli.cluster.preflight import prepare
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import SCENARIO_FIELDS, check_fields, read_documents
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import artifacts, ci
 from faultlab_cli.runs.artifacts import EXIT_CODES
@@ -41,35 +40,6 @@ GRACE_S = 90.0
 """Time added to the scenario's timeout for deploying, checking and fetching."""
 CHILDREN_TIMEOUT_S = 60.0
 SCENARIOS = "/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/scenarios"
-
-
-def load_scenario(path: Path, read: list[Any] | None = None) -> Document:
-    """The one Scenario of a manifest file; raises CliError that says what is wrong with it.
-
-    `read` has the file's documents if they were read already: a pipe can be read only once.
-    """
-    documents = [document for document in (read_documents(path) if read is None else read) if document]
-    scenarios = [d for d in documents if isinstance(d, dict) and d.get("kind") == "Scenario"]
-    if len(scenarios) != 1 or len(documents) != 1:
-        kinds = ", ".join(_kind(document) for document in documents)
-        raise CliError(f"{path} must contain exactly one Scenario; it contains {kinds or 'nothing'}")
-    return checked_scenario(scenarios[0], path)
-
-
-def checked_scenario(scenario: Document, path: Path) -> Document:
-    """Raises CliError for a field that the command reads and cannot use."""
-    metadata = scenario.get("metadata")
-    if not isinstance(metadata, dict) or not metadata.get("name"):
-        raise CliError(f"{path}: metadata.name is missing")
-    check_fields(scenario, SCENARIO_FIELDS, str(path))
-    check_name(metadata["name"])
-    return scenario
-
-
-def _kind(document: Any) -> str:
-    if not isinstance(document, dict):
-        return "no object"
-    return str(document.get("kind") or "an object without kind")
 
 
 def namespace_for(scenario: Document, given: str | None, default: str) -> str:

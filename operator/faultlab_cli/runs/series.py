@@ -3,28 +3,9 @@
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from faultlab_cli.cluster.kube import Document
-from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import read_documents
 from faultlab_cli.runs.artifacts import EXIT_CODES
 from faultlab_cli.runs.ci import SeriesPapers
-from faultlab_cli.runs.run import checked_scenario, load_scenario
 from faultlab_cli.terminal.plain import Printer
-
-
-def load_series(path: Path, only: str | None) -> list[Document]:
-    """The file's Scenarios, or the one named `only`. Raises CliError."""
-    documents = [document for document in read_documents(path) if document]
-    if len(documents) > 1 and all(isinstance(d, dict) and d.get("kind") == "Scenario" for d in documents):
-        scenarios = [checked_scenario(document, path) for document in documents]
-    else:
-        scenarios = [load_scenario(path, documents)]
-    names = [scenario["metadata"]["name"] for scenario in scenarios]
-    if twice := [name for name in names if names.count(name) > 1]:
-        raise CliError(f"{path} has two Scenarios named {twice[0]}: rename one")
-    if only is not None and only not in names:
-        raise CliError(f"--only {only}: {path} has no such Scenario; it has {', '.join(names)}")
-    return [scenario for scenario in scenarios if only in (None, scenario["metadata"]["name"])]
 
 
 def run_series(

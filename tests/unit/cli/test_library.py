@@ -14,7 +14,7 @@ from faultlab_cli.chapters import CHAPTERS, OTHER, chapter_of
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import FAULTS, SCENARIOS, Shelf
 from faultlab_cli.main import app
-from faultlab_cli.runs.run import load_scenario
+from faultlab_cli.runs.scenario_file import load_scenario
 
 from tests.support import ROOT
 

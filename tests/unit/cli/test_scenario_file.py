@@ -6,7 +6,7 @@ import pytest
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.manifest_files import read_manifests
-from faultlab_cli.runs.run import load_scenario
+from faultlab_cli.runs.scenario_file import load_scenario
 
 
 @pytest.mark.parametrize(

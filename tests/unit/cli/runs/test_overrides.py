@@ -13,7 +13,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.runs.comparison import compare, earlier_run
 from faultlab_cli.runs.overrides import vary
-from faultlab_cli.runs.run import load_scenario
+from faultlab_cli.runs.scenario_file import load_scenario
 
 from tests.unit.cli.runs.test_run import VERDICT
 

@@ -15,7 +15,7 @@ from rich.console import Console
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import main
 from faultlab_cli.runs.judging import judge_folder
-from faultlab_cli.runs.run import load_scenario
+from faultlab_cli.runs.scenario_file import load_scenario
 from faultlab_cli.simulated.run import simulate_scenario
 from faultlab_cli.simulated.world import SimulatedWorld
 from faultlab_cli.terminal.documents import Output

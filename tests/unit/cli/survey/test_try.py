@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.runs.series import load_series
+from faultlab_cli.runs.scenario_file import load_series
 from faultlab_cli.survey.inventory import Inventory, inventory_of
 from faultlab_cli.survey.output import describe, write_plan
 from faultlab_cli.survey.proposals import plan_for
