@@ -33,6 +33,7 @@ from faultlab_operator.scenario.manifests import (
 from faultlab_operator.scenario.nemesis.abilities import nothing_left
 from faultlab_operator.scenario.nemesis.recovery import Recovery
 from faultlab_operator.scenario.nemesis.targets import target_errors
+from faultlab_operator.scenario.obstacles import with_obstacles
 from faultlab_operator.scenario.ownership import whose
 from faultlab_operator.scenario.progress import progress_of
 from faultlab_operator.scenario.raw.manifests import is_plain
@@ -40,7 +41,6 @@ from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.retention import longest_history
 from faultlab_operator.scenario.run import OngoingRun
 from faultlab_operator.scenario.spec_patches import Changed, patch_for
-from faultlab_operator.scenario.startup.obstacles import with_obstacles
 from faultlab_operator.scenario.steady.guards import depends_on_cpu
 from faultlab_operator.scenario.world import (
     Action,

@@ -16,6 +16,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
+from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord, Phase, Verdict
 from faultlab_operator.common.times import parse_time
 from faultlab_operator.scenario.load_calibration import lacks_baseline, reduced_rate, seems_behind
@@ -23,7 +24,6 @@ from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.scenario.nemesis.plan import Drawn, Scripted, planned_faults, scripted_ms
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.spec_patches import Changed, changes_of
-from faultlab_operator.scenario.startup.reasons import hopeless_reason, timeout_reason
 from faultlab_operator.scenario.steady.guards import (
     abort_reason,
     awaits_readiness,
@@ -31,6 +31,7 @@ from faultlab_operator.scenario.steady.guards import (
     lacks_requests,
     settle_s,
 )
+from faultlab_operator.scenario.wait_reasons import hopeless_reason, timeout_reason
 from faultlab_operator.scenario.world import (
     MAX_REASONS,
     Action,
@@ -158,7 +159,10 @@ def _operations(seen: Observation) -> int:
 
 
 def _history_full(seen: Observation) -> str:
-    """The rate of a closed loop is not known in advance, so such a run cannot be refused for its length."""
+    """Returns the reason to end the load if its history is full; empty otherwise.
+
+    The rate of a closed loop is not known in advance, so such a run cannot be refused for its length.
+    """
     most = seen.most_operations
     if most is None or _operations(seen) < most:
         return ""
@@ -206,58 +210,73 @@ def _healthy(context: _Context) -> Step:
 
 
 def _warm_up(context: _Context) -> Step:
-    """The load's first `duration`, and longer while it is below the minimum or the machine is behind with it,
-    within WARM_UP_TIMEOUT_S. A machine that does not manage the load is offered less.
-
-    Whether it was fast enough in the end is judged from the history.
-    """
-    seen, spec = context.seen, context.spec
-    if seen.load.foreign:
-        return context.break_off(seen.load.foreign)
-    status = seen.load.status
+    """Starts the load and waits until it runs."""
+    load = context.seen.load
+    if load.foreign:
+        return context.break_off(load.foreign)
+    status = load.status
     if status is not None and status.phase == "stopped":
         return context.break_off("the load was stopped before anything was broken")
     if status is not None and status.ended:
         return context.break_off(f"the load ended {status.ended}, before anything was broken")
     if status is None or status.phase != "running":
-        return context.wait(*(() if seen.load.exists else (ApplyLoad(),)))
-    since_ns = status.running_since_monotonic_ns
-    warmed_ms = 0.0 if since_ns is None else (status.monotonic_ns - since_ns) / 1e6
-    # The status is some hundred milliseconds old; waiting that much longer does no harm.
-    left_s = (spec.warm_up.duration.ms - warmed_ms) / 1000
-    # Counted from the first answer: a slow start must not use up the time for finding a rate.
-    patient = -left_s < WARM_UP_TIMEOUT_S
-    too_slow = status.window.ok < spec.warm_up.minimum_operations_per_second
-    lower = None
-    if not seen.load.of_requests:
-        too_slow = too_slow or seems_behind(status, seen.load.late_ms)
-        lower = reduced_rate(spec, status, seen.load.late_ms)
-    elif dead := dead_start(status, patient=patient):
-        return context.break_off(dead)
-    else:
-        too_slow = too_slow or lacks_requests(spec, status)
-    if lower is not None and patient:
+        return context.wait() if load.exists else context.wait(ApplyLoad())
+    return _warm_up_running(context, status)
+
+
+def _warm_up_running(context: _Context, status: LoadStatus) -> Step:
+    """Lets the load run for the warm-up's `duration`, and up to WARM_UP_TIMEOUT_S longer while it is too slow
+    or cannot write. A machine that cannot keep up gets less load.
+
+    Whether it was fast enough in the end is judged from the history.
+    """
+    load, spec = context.seen.load, context.spec
+    left_s = _warm_up_left_s(spec, status)
+    may_extend = -left_s < WARM_UP_TIMEOUT_S
+    if load.of_requests:
+        if dead := dead_start(status, may_extend=may_extend):
+            return context.break_off(dead)
+    elif may_extend and (lower := reduced_rate(spec, status, load.late_ms)) is not None:
         return context.wait(OfferAtMost(lower))
-    if left_s > 0 or ((too_slow or seen.load.write_problem) and patient):
+    if left_s > 0 or (may_extend and (_is_too_slow(context, status) or load.write_problem)):
         return context.wait(requeue_after_s=min(max(left_s, 0.1), POLL_INTERVAL_S))
-    if seen.load.write_problem and not seen.load.of_requests:
+    if load.write_problem and not load.of_requests:
         return context.break_off(f"no write succeeded during the warm-up: {status.write_problem}")
     if _has_plan(spec) and not (status.told and status.told.begin):
         return context.wait(BeginPlan(), requeue_after_s=AT_ONCE_S)
     return context.on_to("Fault")
 
 
+def _warm_up_left_s(spec: ScenarioSpec, status: LoadStatus) -> float:
+    """Returns what is left of the warm-up's `duration`; negative once that is over."""
+    # Counted from the first answer: a slow start must not use up the time for finding a rate.
+    since_ns = status.running_since_monotonic_ns
+    warmed_ms = 0.0 if since_ns is None else (status.monotonic_ns - since_ns) / 1e6
+    # The status is some hundred milliseconds old; waiting that much longer does no harm.
+    return (spec.warm_up.duration.ms - warmed_ms) / 1000
+
+
+def _is_too_slow(context: _Context, status: LoadStatus) -> bool:
+    """Whether the load is not yet good enough to be the run's baseline."""
+    if status.window.ok < context.spec.warm_up.minimum_operations_per_second:
+        return True
+    if context.seen.load.of_requests:
+        return lacks_requests(context.spec, status)
+    return seems_behind(status, context.seen.load.late_ms)
+
+
 def _has_plan(spec: ScenarioSpec) -> bool:
-    """Whether the load becomes another by itself."""
+    """Whether the load changes or ends by itself: it has a shape or a stop condition."""
     return spec.load is not None and (spec.load.shape is not None or spec.load.stop is not None)
 
 
 def _load_is_over(seen: Observation) -> bool:
-    """Whether one of the load's stop conditions was met: nothing more can be seen of what clients get."""
+    """Whether one of the load's stop conditions was met, so that clients send no more requests."""
     return seen.load.status is not None and bool(seen.load.status.ended)
 
 
 def _fault(context: _Context) -> Step:
+    """Creates the timeline's faults and changes the systems as each is due, then starts the nemesis."""
     if _load_is_over(context.seen):
         return context.on_to("Heal")
     elapsed = context.seconds_in("Fault")
@@ -273,11 +292,7 @@ def _fault(context: _Context) -> Step:
         fault = context.seen.faults.get(name)
         if fault is None:
             all_over = False
-            if each.after is None:
-                due_in = max(each.entry.at.seconds - elapsed, _kept_apart(context, each.entry.at.seconds))
-            else:
-                rested_s = _rested_s(context, [each.after])
-                due_in = math.inf if rested_s is None else each.rest_ms / 1000 - rested_s
+            due_in = _due_in_s(context, each, elapsed)
             if due_in <= context.seen.lead_s:
                 begins_at = context.now + timedelta(seconds=due_in) if due_in > 0 else None
                 actions.append(CreateFault(index, name, begins_at))
@@ -291,13 +306,27 @@ def _fault(context: _Context) -> Step:
     # A changed system is also unready under the nemesis's faults.
     if all_over and (not unchanged or len(context.seen.faults) > len(scripted)):
         return context.on_to("Heal") if context.spec.nemesis is None else _nemesis(context, planned)
-    slack_s = CHANGE_TIMEOUT_S if context.spec.changes else WARM_UP_TIMEOUT_S + FAULT_SLACK_S
-    slack_s += FAULT_SLACK_S * (len(scripted) - len(context.spec.timeline))
-    slack_s += sum(_replacing_s(fault.record, context.now) for fault in context.seen.faults.values())
-    if elapsed > scripted_ms(context.spec) / 1000 + slack_s:
+    if elapsed > _timeline_timeout_s(context, scripted):
         return context.break_off(unchanged if all_over else "the timeline did not end in time")
     actions += changes
     return context.wait(*actions, requeue_after_s=min(waits))
+
+
+def _due_in_s(context: _Context, fault: Scripted, elapsed_s: float) -> float:
+    """Returns the time until a fault of the timeline is due; infinite while it waits for an earlier one."""
+    if fault.after is None:
+        at_s = fault.entry.at.seconds
+        return max(at_s - elapsed_s, _kept_apart(context, at_s))
+    rested_s = _rested_s(context, [fault.after])
+    return math.inf if rested_s is None else fault.rest_ms / 1000 - rested_s
+
+
+def _timeline_timeout_s(context: _Context, scripted: Sequence[Scripted]) -> float:
+    """Returns how long the timeline's faults and changes may take, from the start of the Fault phase."""
+    slack_s = CHANGE_TIMEOUT_S if context.spec.changes else WARM_UP_TIMEOUT_S + FAULT_SLACK_S
+    slack_s += FAULT_SLACK_S * (len(scripted) - len(context.spec.timeline))
+    slack_s += sum(_replacing_s(fault.record, context.now) for fault in context.seen.faults.values())
+    return scripted_ms(context.spec) / 1000 + slack_s
 
 
 def _replacing_s(fault: FaultRecord, now: datetime) -> float:
@@ -371,8 +400,11 @@ def _recalibrate(context: _Context, elapsed_s: float) -> Step | None:
 
 
 def _kept_apart(context: _Context, at_s: float) -> float:
-    """How much later a fault has to come for those before it, at most 0 if it need not. What a scenario shows
-    may rest on their order and on the time between them, and a machine that is busy holds some up."""
+    """Returns how long the fault at `at_s` must still wait to keep its distance from earlier faults.
+
+    That is 0 if it need not wait, and infinite while an earlier one has not begun. A busy machine delays some
+    faults, and what a scenario shows may depend on their order and on the time between them.
+    """
     later = [0.0]
     for index, entry in enumerate(context.spec.timeline):
         before_s = at_s - entry.at.seconds
@@ -438,7 +470,7 @@ def _settle(context: _Context) -> Step:
 
 
 def _final_read(context: _Context) -> Step:
-    """Has the load end itself; of a load that does not, the history so far is better than none."""
+    """Asks the load to finish, and collects its history, even from a load that does not finish in time."""
     seen, elapsed_s = context.seen, context.seconds_in("FinalRead") - context.seen.transfer_s
     if seen.transferring:
         return context.wait(CollectHistory(context.progress))
@@ -459,7 +491,7 @@ def _final_read(context: _Context) -> Step:
 
 
 def _unread(seen: Observation) -> tuple[str, ...]:
-    """A write that was acknowledged and lost might have been among what nobody read again."""
+    """Returns a reason against a Pass if the final read missed keys: they could hide a lost write."""
     unread = seen.load.status.unread if seen.load.status is not None else 0
     return (f"the final read did not reach {unread} of the keys",) if unread else ()
 
@@ -480,7 +512,7 @@ def _done(step: Step, clean: bool) -> Step:
 
 
 def cleans_up(spec: ScenarioSpec, verdict: Verdict | None) -> bool:
-    """Whether systems and load go after this verdict."""
+    """Whether the systems and the load are deleted after this verdict."""
     return spec.cleanup == "always" or (spec.cleanup == "onPass" and verdict == "Pass")
 
 

@@ -27,7 +27,7 @@ from faultlab_operator.scenario.progress import progress_of, report_url, set_pro
 from faultlab_operator.scenario.resource import Scenario, ScenarioStatus
 from faultlab_operator.scenario.retention import begun
 from faultlab_operator.scenario.run import OngoingRun
-from faultlab_operator.scenario.startup.reasons import waits_for
+from faultlab_operator.scenario.wait_reasons import waits_for
 from faultlab_operator.scenario.world import Observation, Progress
 from faultlab_operator.services import Services
 

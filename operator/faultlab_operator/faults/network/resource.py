@@ -7,7 +7,7 @@ from pydantic import Field
 from faultlab.contract.run import CutEdge
 from faultlab_chaos.contract import effects as wire
 from faultlab_operator.common.edges import MAX_LISTED, Sources, sources_by_target
-from faultlab_operator.faults.links.matrix import EdgeMatrix
+from faultlab_operator.faults.edge_matrix import EdgeMatrix
 from faultlab_operator.faults.network import effects
 from faultlab_operator.faults.resource import CHOSEN, FaultResource, FaultSpec, Side, TargetedStatus
 from faultlab_operator.resources.base import Column, Model, Rule, ShownName, Text

@@ -11,8 +11,8 @@ from faultlab_operator.common.formatting import names
 from faultlab_operator.common.workloads import pods_in_words
 from faultlab_operator.faults.cluster_ips import unheard_services
 from faultlab_operator.faults.contract import LEASE_MS, Scope
+from faultlab_operator.faults.edge_matrix import EdgeMatrix
 from faultlab_operator.faults.errors import NotYet, Refusal
-from faultlab_operator.faults.links.matrix import EdgeMatrix
 from faultlab_operator.faults.network.resource import DegradedEdge, NetworkFault, NetworkFaultSpec
 from faultlab_operator.faults.pods import PodAt
 from faultlab_operator.faults.roles import check_member_limit, members_of

@@ -6,7 +6,7 @@ from pydantic import Field
 
 from faultlab.contract.run import CutEdge
 from faultlab_operator.common.edges import MAX_LISTED, Sources, sources_by_target
-from faultlab_operator.faults.links.matrix import MAX_PODS, EdgeMatrix
+from faultlab_operator.faults.edge_matrix import MAX_PODS, EdgeMatrix
 from faultlab_operator.faults.resource import (
     BY_SYSTEM,
     UNCHANGED,

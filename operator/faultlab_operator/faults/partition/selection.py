@@ -17,8 +17,8 @@ from faultlab_operator.common.edges import MAX_LISTED, count_edges, ends
 from faultlab_operator.common.reachability import Reachability
 from faultlab_operator.common.workloads import MAX_NAMED, few, pods_in_words
 from faultlab_operator.faults.contract import Scope
+from faultlab_operator.faults.edge_matrix import EdgeMatrix
 from faultlab_operator.faults.errors import NotYet, Refusal
-from faultlab_operator.faults.links.matrix import EdgeMatrix
 from faultlab_operator.faults.partition.resource import Cut, NetworkPartition, NetworkPartitionSpec, Topology
 from faultlab_operator.faults.partition.zones import cut_zones, zones_by_label
 from faultlab_operator.faults.pods import family, ways

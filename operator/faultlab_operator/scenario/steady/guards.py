@@ -64,14 +64,15 @@ def lacks_requests(spec: ScenarioSpec, status: LoadStatus) -> bool:
     return status.ok + status.fail + status.info < START_UP_SHARE * needed or not status.ok
 
 
-def dead_start(status: LoadStatus, *, patient: bool) -> str:
-    """Why no fault is to be injected into a service that does not work anyway; empty while it may.
+def dead_start(status: LoadStatus, *, may_extend: bool) -> str:
+    """Returns the reason to end a run whose service fails even without a fault; empty while it may yet work.
 
-    `patient` counts from the first answer, which may never come.
+    `may_extend` says that the warm-up has time left. That time counts from the first answer, which may never
+    come, so silence has a timeout of its own.
     """
     waited_s = (status.monotonic_ns - status.started_at_monotonic_ns) / NS_PER_S
     silent = status.running_since_monotonic_ns is None and waited_s > SILENT_START_S
-    if status.ok or (patient and not silent):
+    if status.ok or (may_extend and not silent):
         return ""
     what = f"no request was answered within {SILENT_START_S:.0f} s" if silent else "no request succeeded"
     return f"the service was already unhealthy before any fault: {what}"

@@ -9,7 +9,7 @@ import pytest
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.scenario.observation import Plain
-from faultlab_operator.scenario.startup.obstacles import with_obstacles
+from faultlab_operator.scenario.obstacles import with_obstacles
 from faultlab_operator.scenario.world import ApplyLoad, SystemSeen
 
 from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, SimulatedWorld

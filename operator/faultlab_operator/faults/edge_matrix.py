@@ -1,4 +1,4 @@
-"""How the status of a fault on links holds more edges than it can list."""
+"""A compact form of the edges in the status of a fault that has too many to list."""
 
 from typing import Annotated, Final
 

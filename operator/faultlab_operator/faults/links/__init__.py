@@ -1,1 +1,0 @@
-"""What the kinds of faults on links share."""

@@ -1,1 +1,0 @@
-"""Why a run's systems are not ready yet, and whether to wait for them."""
