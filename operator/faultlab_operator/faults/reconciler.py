@@ -101,6 +101,7 @@ class FaultReconciler:
         await asyncio.gather(*self._posting, return_exceptions=True)
 
     async def reconcile(self, key: Key) -> float | None:
+        """Runs the fault's current stage. Returns the seconds until the next pass, or None if none is due."""
         if self._access_unknown():
             await self._access.refresh()
         obj = self._services.cache.get(*key)
@@ -131,6 +132,13 @@ class FaultReconciler:
             return None
         if not fault.status.is_true("Selected"):
             return await self._choose(fault, write)
+        return await self._act_on_targets(fault, write, refusal)
+
+    async def _act_on_targets(
+        self, fault: FaultResource, write: Writer, refusal: Refusal | None
+    ) -> float | None:
+        """Injects, holds or heals a fault whose targets are chosen. A `refusal` of access ends it early."""
+        status = fault.status
         if refusal is not None:
             write.condition("Interrupted", True, refusal.reason, str(refusal))
             await write.save("Interrupted", str(refusal), warning=True)
@@ -241,7 +249,7 @@ class FaultReconciler:
         return SOON_S if error.reason in ("NoLeader", "HealNotProven") else HOLD_S
 
     async def _inject(self, fault: FaultResource, write: Writer) -> float | None:
-        """Has every agent apply what the status says."""
+        """Asks the agents to apply the fault to the targets in its status."""
         self._leases.sync()
         nodes = self._leases.nodes_of(fault.id)
         late = await self._leases.settle(nodes, AGENT_WAIT_S)
@@ -381,7 +389,7 @@ class FaultReconciler:
         return frozenset(at.ref.container_id for at in self._pods_of(fault).values())
 
     async def _follow(self, fault: FaultResource, write: Writer) -> bool:
-        """Moves the fault with the role; whether it moved."""
+        """Moves the fault to the pods that now have its role. Returns whether it moved."""
         try:
             scope = find_scope(fault, self._services.cache)
             if fault.id not in self._listed:
@@ -455,7 +463,7 @@ class FaultReconciler:
         return None if given_up else SOON_S
 
     async def _probe(self, fault: FaultResource, *, active: bool) -> Proof:
-        """Whether it is active, or nothing is left of it. What cannot be measured now is not proven."""
+        """Proves the effect if `active`, otherwise the heal. The proof fails if nothing can be measured."""
         try:
             scope = find_scope(fault, self._services.cache)
             return await FAULTS[fault.kind_name].prove(self._agents, fault, scope, active)
@@ -471,7 +479,7 @@ class FaultReconciler:
 
 
 def _problem(fault: str, nodes: list[NodeLease], late: list[NodeLease]) -> str:
-    """Why not every agent has it as wanted; empty when they all have."""
+    """Returns why some agents have not applied or removed the fault; empty if all have."""
     problems = [lease.error or f"the agent of node {lease.node} has not answered yet" for lease in late]
     for lease in nodes:
         problems += [

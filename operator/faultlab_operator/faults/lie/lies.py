@@ -1,13 +1,13 @@
 """Selects the targets of a LieFault, builds its injections and proves the lie by what the others saw."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from faultlab.contract.addresses import url_host
 from faultlab.contract.ports import ADMIN_PORT
-from faultlab_chaos.contract.wire import AnyInjection, LieInjection
+from faultlab_chaos.contract.wire import AnyInjection, InjectionState, LieInjection
 from faultlab_operator.faults.contract import LEASE_MS, Proof, Scope, Verb
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.lie.resource import LieFault
@@ -63,23 +63,37 @@ def injections(fault: LieFault, pods: Mapping[str, PodAt]) -> dict[str, AnyInjec
 
 
 async def prove(agents: "Agents", fault: LieFault, scope: Scope, active: bool) -> Proof:
-    """A liar's own word proves nothing, so the system's evidence decides. The liar's count of tampered
-    messages only tells this fault from an earlier one. Raises AgentError."""
+    """Proves that the targets lie or, unless `active`, that they have stopped. Raises AgentError.
+
+    A liar's own word proves nothing, so the system's evidence decides. The liar's count of tampered messages
+    only distinguishes this fault from an earlier one.
+    """
     liars = fault.status.targets
     nodes = sorted({scope.pods[name].node for name in liars if name in scope.pods})
     answers = await asyncio.gather(*map(agents.active, nodes))
     states = {each.pod.name: each for answer in answers for each in answer.injections if each.id == fault.id}
     if not active:
         ended = [each for answer in answers for each in answer.ended if each.id == fault.id]
-        left = [f"{name} still has the order to lie" for name in states]
-        left += [f"{each.pod.name}: {each.message}" for each in ended if each.message]
-        return Proof(not left, "; ".join(left) or f"no order to lie is left on {fault.status.shown}")
+        return _prove_stopped(fault, states, ended)
     for name in liars:
         if name not in states:
             return Proof(False, f"no agent reported on {name}")
         if not states[name].counters.get("told"):
             return Proof(False, f"{name} has had nothing to lie about: it needs requests from clients")
-    statuses, evidence = await _statuses(scope), SYSTEMS[scope.system.kind].topology.lies[fault.spec.lie]
+    return await _prove_by_evidence(fault, scope)
+
+
+def _prove_stopped(fault: LieFault, still_lying: Iterable[str], ended: Iterable[InjectionState]) -> Proof:
+    left = [f"{name} still has the order to lie" for name in still_lying]
+    left += [f"{each.pod.name}: {each.message}" for each in ended if each.message]
+    return Proof(not left, "; ".join(left) or f"no order to lie is left on {fault.status.shown}")
+
+
+async def _prove_by_evidence(fault: LieFault, scope: Scope) -> Proof:
+    """Asks the members for evidence against each liar, and records it in the status if there is enough."""
+    liars = fault.status.targets
+    statuses = await _statuses(scope)
+    evidence = SYSTEMS[scope.system.kind].topology.lies[fault.spec.lie]
     found = {name: evidence(name, liars, len(scope.members), statuses) for name in liars}
     if unproven := [name for name, said in found.items() if said is None]:
         return Proof(False, f"the other members have no evidence against {', '.join(unproven)}")

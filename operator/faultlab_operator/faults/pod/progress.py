@@ -93,25 +93,42 @@ def deadline(fault: PodFault) -> datetime:
 
 
 def effect(fault: PodFault, *, final: bool) -> Proof:
-    """Whether the fault has taken effect. `final`: its time is over."""
-    status = fault.status
-    gone = [pod for pod in status.pods if pod.gone_at]
-    said = [f"{_named(gone)} {'is' if len(gone) == 1 else 'are'} gone"] if gone else []
+    """Returns whether the fault has taken effect, and how. `final` is true once its time is over."""
     if fault.spec.action == "restart":
-        for workload in status.workloads:
-            if any(pod.workload_uid == workload.uid for pod in gone):
-                continue
-            # A rollout keeps its old pods for as long as the new ones are not Ready.
-            if not final or not any(not pod.ready_at for pod in _successors_of(status, workload)):
-                return Proof(False, f"no pod of {workload.shown} is gone yet")
-            said.append(f"the rollout of {workload.shown} began and is stuck")
-        return Proof(True, "; ".join(said))
+        return _effect_of_restart(fault.status, final=final)
+    return _effect_of_removal(fault.status)
+
+
+def _effect_of_restart(status: PodFaultStatus, *, final: bool) -> Proof:
+    """Holds once each workload has lost a pod or, at the end, has a rollout that is stuck."""
+    said = _describe_gone(status)
+    for workload in status.workloads:
+        if any(pod.gone_at and pod.workload_uid == workload.uid for pod in status.pods):
+            continue
+        # A rollout keeps its old pods for as long as the new ones are not Ready.
+        if not final or all(pod.ready_at for pod in _successors_of(status, workload)):
+            return Proof(False, f"no pod of {workload.shown} is gone yet")
+        said.append(f"the rollout of {workload.shown} began and is stuck")
+    return Proof(True, "; ".join(said))
+
+
+def _effect_of_removal(status: PodFaultStatus) -> Proof:
+    """Holds once each pod is gone or was protected by a disruption budget."""
+    said = _describe_gone(status)
     if left := [pod for pod in status.pods if not pod.gone_at and not pod.protected]:
         return Proof(False, f"{was(few([pod.name for pod in left]))} still there")
     for budget in dict.fromkeys(pod.budget for pod in status.pods if pod.protected):
         spared = [pod for pod in status.pods if pod.protected and pod.budget == budget]
         said.append(f"PodDisruptionBudget {budget} refused the eviction of {_named(spared)}")
     return Proof(True, "; ".join(said))
+
+
+def _describe_gone(status: PodFaultStatus) -> list[str]:
+    """Returns a clause that names the pods that are gone, or no clause if none is."""
+    gone = [pod for pod in status.pods if pod.gone_at]
+    if not gone:
+        return []
+    return [f"{_named(gone)} {'is' if len(gone) == 1 else 'are'} gone"]
 
 
 def unready(status: PodFaultStatus, workload: Workload) -> list[Unready]:

@@ -1,6 +1,6 @@
 """Finds the targets' workloads, and refuses pods that nothing would replace."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from faultlab_operator.children.ownership import is_terminating
@@ -53,10 +53,7 @@ async def _find_workloads(kube: "KubeClient", fault: PodFault) -> None:
             continue
         workloads[workload.uid] = workload
         siblings = [pod for pod in pods if belongs_to(pod, workload)]
-        if len(siblings) > MAX_SIBLINGS:
-            raise Refusal("TooManyAffected", f"{workload.shown} has more than {MAX_SIBLINGS} pods")
-        workload.pods = [pod["metadata"]["uid"] for pod in siblings]
-        workload.replicas = sum(map(is_alive, siblings))
+        _note_siblings(workload, siblings)
         if restart:
             _check_restartable(name, workload, manifest)
             workload.last_restart = last_restart(manifest)
@@ -65,13 +62,27 @@ async def _find_workloads(kube: "KubeClient", fault: PodFault) -> None:
             removed = [pod for pod in siblings if pod["metadata"]["name"] in status.targets]
             _check_retries(workload, manifest, len(removed))
         status.pods += [_old_pod(pod, workload) for pod in removed]
+    _check_chosen_pods(fault)
+    status.workloads = list(workloads.values())
+    status.restarted = [workload.shown for workload in status.workloads] if restart else []
+
+
+def _note_siblings(workload: Workload, siblings: Sequence[Object]) -> None:
+    """Records the pods that the workload has before the fault. Raises Refusal if there are too many."""
+    if len(siblings) > MAX_SIBLINGS:
+        raise Refusal("TooManyAffected", f"{workload.shown} has more than {MAX_SIBLINGS} pods")
+    workload.pods = [pod["metadata"]["uid"] for pod in siblings]
+    workload.replicas = sum(map(is_alive, siblings))
+
+
+def _check_chosen_pods(fault: PodFault) -> None:
+    """Raises NotYet if the pods to remove leave out a target, and Refusal if they are too many."""
+    status = fault.status
     if strays := sorted({*status.targets} - {pod.name for pod in status.pods}):
         raise NotYet("NoPod", f"pod {strays[0]} does not match the selector of its controller")
     if len(status.pods) > MAX_PODS:
         raise Refusal("TooManyAffected", f"this would replace more than {MAX_PODS} pods: choose fewer")
     check_member_limit(fault.spec, len(status.pods))
-    status.workloads = list(workloads.values())
-    status.restarted = [workload.shown for workload in status.workloads] if restart else []
 
 
 class _Controllers:

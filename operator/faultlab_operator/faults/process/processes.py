@@ -25,7 +25,7 @@ OBSTACLES = frozenset({"AlreadyHit"})
 
 
 def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) -> None:
-    """Writes the targets into the status; again while it is active, where there is more to kill."""
+    """Writes the targets into the status. Called again to follow a role, or to kill again."""
     status, spec = fault.status, fault.spec
     choose_containers(spec, status, scope)
     for other in others:
@@ -45,7 +45,7 @@ def choose(fault: ProcessFault, scope: Scope, others: tuple[ProcessFault, ...]) 
 
 
 def _is_time(fault: ProcessFault, now: datetime) -> bool:
-    """Whether to kill what runs there now: the first time, and each time that `every` is over."""
+    """Whether a kill is due: there has been none yet, or `every` has passed since the last."""
     last, every = fault.status.killed_at, fault.spec.every
     if last is None:
         return True
@@ -69,8 +69,10 @@ def injections(fault: ProcessFault, pods: Mapping[str, PodAt]) -> dict[str, AnyI
 
 
 def _last_places(fault: ProcessFault) -> dict[str, PodAt]:
-    """Where the members were that are kept down. While such a pod is being created again, it has no place of
-    its own, and its agent must go on watching for it."""
+    """Returns the last locations of the members that are kept down.
+
+    A pod that is being created again has no location, but its agent must go on watching for it.
+    """
     status, namespace = fault.status, fault.metadata.namespace
     began = {onset.name for onset in status.onsets}
     return {
@@ -134,17 +136,9 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: boo
         left = ", ".join(sorted(states))
         return Proof(not left, f"{left} are still held" if left else "no process is held any longer")
     onsets = _onsets(fault, states) if fault.spec.triggered else ()
-    first_seen = {name for name, _ in onsets} - {onset.name for onset in fault.status.onsets}
-    for victim in fault.status.killed:
-        if victim.name in first_seen:
-            victim.container = states[victim.name].pod.container_id
-            victim.node = at[victim.name].node if victim.name in at else victim.node
-    for name in fault.status.targets:
-        state = states.get(name)
-        if state is None and name in at:
-            return Proof(False, f"nothing is known of the processes of {name}", onsets)
-        if state is not None and not state.applied:
-            return Proof(False, f"{name}: {state.message}", onsets)
+    _note_victims(fault, onsets, states, at)
+    if problem := _not_applied(fault, states, at):
+        return Proof(False, problem, onsets)
     try:
         await ask_targets(agents, fault, scope)
     except AgentError as error:
@@ -155,8 +149,34 @@ async def prove(agents: "Agents", fault: ProcessFault, scope: Scope, active: boo
     return Proof(True, f"the processes of {fault.status.shown} {done}, as the kernel shows them", onsets)
 
 
+def _note_victims(
+    fault: ProcessFault,
+    onsets: tuple[tuple[str, str], ...],
+    states: Mapping[str, InjectionState],
+    pods: Mapping[str, PodAt],
+) -> None:
+    """Records which container a triggered kill has hit. It may have changed since the targets were chosen."""
+    first_seen = {name for name, _ in onsets} - {onset.name for onset in fault.status.onsets}
+    for victim in fault.status.killed:
+        if victim.name in first_seen:
+            victim.container = states[victim.name].pod.container_id
+            if victim.name in pods:
+                victim.node = pods[victim.name].node
+
+
+def _not_applied(fault: ProcessFault, states: Mapping[str, InjectionState], pods: Mapping[str, PodAt]) -> str:
+    """Describes the first target for which no agent confirms the fault; empty if there is none."""
+    for name in fault.status.targets:
+        state = states.get(name)
+        if state is None and name in pods:
+            return f"nothing is known of the processes of {name}"
+        if state is not None and not state.applied:
+            return f"{name}: {state.message}"
+    return ""
+
+
 def _onsets(fault: ProcessFault, states: Mapping[str, InjectionState]) -> tuple[tuple[str, str], ...]:
-    """An older agent does not say when the moment came: then the time of the injection is used."""
+    """Returns each pod with the time at which it was hit, or the injection's if an older agent gives none."""
     injected_at = fault.status.injected_at
     undated = {name: injected_at for name, state in states.items() if state.applied and injected_at}
     return tuple((undated | dict(moments.onsets(states.values()))).items())
