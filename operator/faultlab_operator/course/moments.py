@@ -36,46 +36,60 @@ _WRITES: Final = frozenset({"write", "cas", "append", "delete", "incr", "put", "
 
 
 def moments_of(run: FinishedRun, teaching: Teaching, pictures: Pictures) -> list[Moment]:
-    """In the order of time, at most MAX_STEPS."""
+    """Returns at most MAX_STEPS moments, in order of time."""
     shown = pictures.shown
     own = list(teaching.moments(run))[:_MAX_OF_THE_SYSTEM]
-    began_ns = run.operations[0].start
-    start_ns = began_ns if run.fault is None else max(began_ns, run.fault[0] - LEAD_IN_NS)
-    start_ns = min([start_ns, *(moment.at_ns - _JUST_BEFORE_NS for moment in own)])
-    end_ns = _end_of(run)
-    news = [
-        event
-        for event in run.events
-        if event.subject in shown and event.type not in ("Started", *teaching.retold)
-        if pictures.is_up(event.subject or "", event.time_ns or 0)
-    ]
+    start_ns, end_ns = _start_of(run, own), _end_of(run)
     restarts = [Moment(at_ns, f"{member} runs again.") for member, at_ns in pictures.restarts()]
     moments = [
         Moment(start_ns, "Everything is running, and the clients are at work."),
         *(moment for fault in run.faults[:_MAX_FAULTS] for moment in _of_fault(fault, shown)),
         *restarts[:_MAX_FAULTS],
-        *_news(news, start_ns, end_ns),
+        *_news(_member_events(run, teaching, pictures), start_ns, end_ns),
         *own,
         *_misleading_timestamp(run),
         *_missed_write(run, start_ns if run.fault is None else run.fault[0]),
     ][: MAX_STEPS - 1]
-    end_ns = max(end_ns, *(moment.at_ns for moment in moments))
-    if (lost := run.figure("writesLost")) is not None:
-        missing = f"{counted(round(lost), 'acknowledged write')} {'is' if lost == 1 else 'are'} missing"
-        found = missing if lost else "no acknowledged write is missing"
-        moments.append(Moment(end_ns, f"In the end the clients read every key once more: {found}."))
-    elif all(moment.at_ns < end_ns for moment in own):
-        moments.append(Moment(end_ns, "The run ends."))
+    moments += _ending(run, own, max(end_ns, *(moment.at_ns for moment in moments)))
     if CLIENTS in shown:
         for from_ns, until_ns in _stretches(sorted(moment.at_ns for moment in moments)):
             moments += _tally(run.operations, from_ns, until_ns)
     return sorted(moments, key=lambda moment: moment.at_ns)
 
 
+def _start_of(run: FinishedRun, own: Sequence[Moment]) -> int:
+    """Returns the time of the first moment: shortly before the fault, and before the system's `own`."""
+    began_ns = run.operations[0].start
+    start_ns = began_ns if run.fault is None else max(began_ns, run.fault[0] - LEAD_IN_NS)
+    return min([start_ns, *(moment.at_ns - _JUST_BEFORE_NS for moment in own)])
+
+
 def _end_of(run: FinishedRun) -> int:
     """When the last client had its last reply, or the last fault ended."""
     last_ns = max(operation.completed or operation.start for operation in run.operations)
     return max([last_ns, *(fault.end_ns for fault in run.faults)])
+
+
+def _member_events(run: FinishedRun, teaching: Teaching, pictures: Pictures) -> list[RunEvent]:
+    """Returns the events of members that are shown and up, except those that other moments describe."""
+    described = ("Started", *teaching.retold)
+    return [
+        event
+        for event in run.events
+        if event.subject in pictures.shown
+        and event.type not in described
+        and pictures.is_up(event.subject or "", event.time_ns or 0)
+    ]
+
+
+def _ending(run: FinishedRun, own: Sequence[Moment], end_ns: int) -> Iterator[Moment]:
+    """Yields the final read's result or else a plain end, unless one of the system's `own` ends the run."""
+    if (lost := run.figure("writesLost")) is not None:
+        missing = f"{counted(round(lost), 'acknowledged write')} {'is' if lost == 1 else 'are'} missing"
+        found = missing if lost else "no acknowledged write is missing"
+        yield Moment(end_ns, f"In the end the clients read every key once more: {found}.")
+    elif all(moment.at_ns < end_ns for moment in own):
+        yield Moment(end_ns, "The run ends.")
 
 
 def _of_fault(fault: Injected, shown: Collection[str]) -> Iterator[Moment]:
@@ -96,24 +110,41 @@ def _of_fault(fault: Injected, shown: Collection[str]) -> Iterator[Moment]:
 
 
 def _cut(record: FaultRecord, shown: Collection[str]) -> str:
+    """Returns a sentence that says how a partition divides the members that are shown."""
     links = {(edge.source, edge.target) for edge in record.cut_edges}
-    hit = [name for name in shown if any(name in link for link in links)]
-    groups = dict.fromkeys(tuple(other for other in hit if (name, other) not in links) for name in hit)
-    # Where the groups overlap, as in a ring, the cut has no sides.
-    if len(groups) > 2 and sum(map(len, groups)) == len(hit):
+    groups = _groups(links, shown)
+    if len(groups) > 2:
         return f"The network splits the servers into {len(groups)} groups: {'; '.join(map(names, groups))}."
-    others = {end for link in links if set(link) & set(record.cut_off) for end in link} - set(record.cut_off)
-    near, far = ([name for name in shown if name in side] for side in (record.cut_off, others))
+    cut_off = set(record.cut_off)
+    others = {end for link in links if cut_off.intersection(link) for end in link} - cut_off
+    near, far = _among(shown, cut_off), _among(shown, others)
     if not near or not far:
         return f"The lab {record.does}."
     if all((target, source) in links for source, target in links):
         return f"The network cuts {names(near)} off from {names(far)}."
-    sources, targets = ([name for name in shown if name in ends] for ends in zip(*links, strict=True))
+    sources = _among(shown, {source for source, _ in links})
+    targets = _among(shown, {target for _, target in links})
     return f"The network loses every message from {names(sources)} to {names(targets)}."
 
 
+def _groups(links: Collection[tuple[str, str]], shown: Collection[str]) -> list[tuple[str, ...]]:
+    """Returns the groups into which the cut `links` divide the members; none if they overlap as in a ring."""
+    hit = _among(shown, {end for link in links for end in link})
+    groups = []
+    for name in hit:
+        reached = tuple(other for other in hit if (name, other) not in links)
+        if reached not in groups:
+            groups.append(reached)
+    return groups if sum(map(len, groups)) == len(hit) else []
+
+
+def _among(shown: Collection[str], members: Collection[str]) -> list[str]:
+    """Returns those of `members` that are shown, in the order of `shown`."""
+    return [name for name in shown if name in members]
+
+
 def _news(events: Sequence[RunEvent], start_ns: int, end_ns: int) -> Iterator[Moment]:
-    """The first few of each type; elections and alarms before all others."""
+    """Yields moments for the first few news events of each type, preferring elections and alarms."""
     seen: Counter[str] = Counter()
     picked = []
     for event in events:
@@ -127,7 +158,7 @@ def _news(events: Sequence[RunEvent], start_ns: int, end_ns: int) -> Iterator[Mo
 
 
 def _misleading_timestamp(run: FinishedRun) -> Iterator[Moment]:
-    """The event whose wall time is furthest before that of a cause. Few runs have the clocks to tell."""
+    """Yields the event whose wall time is furthest before that of its cause. Few runs record such clocks."""
     if inversion := worst(Order(run.events).by_wall_clock):
         cause, effect = inversion.cause, inversion.effect
         yield Moment(
@@ -145,7 +176,7 @@ def is_of_a_store(run: FinishedRun) -> bool:
 
 
 def _missed_write(run: FinishedRun, start_ns: int) -> Iterator[Moment]:
-    """The plainest stale read with the write that it missed: if possible a client's own."""
+    """Yields a write and the clearest stale read that missed it, if possible by the same client."""
     pairs = [
         (write.completed, read.completed, write, read)
         for read, write in (stale_reads(run.operations)[1] if is_of_a_store(run) else ())
@@ -186,7 +217,7 @@ def _stretches(times: Sequence[int]) -> list[tuple[int, int]]:
 
 
 def _tally(operations: Sequence[Operation], from_ns: int, until_ns: int) -> Iterator[Moment]:
-    """What became of the requests of a stretch. A reply after its end would belong to another picture."""
+    """Yields a moment that counts the outcomes of the requests that began and ended within a stretch."""
     at_ns = until_ns - _JUST_BEFORE_NS
     served: dict[str, Counter[str]] = {}
     failed: Counter[str] = Counter()

@@ -16,8 +16,8 @@ from faultlab.contract.member import MemberEvent, MemberStatus, Weight
 from faultlab_operator.core.clock import parse_rfc3339, rfc3339
 
 START_TOLERANCE: Final = timedelta(seconds=2)
-"""Servers that say for how many whole seconds they have run seem to have begun a little earlier or later each
-time; only a start that is later by more is another one."""
+"""Some servers give their uptime in whole seconds, so their start time varies a little from poll to poll.
+Only a start that is later by more than this is a restart."""
 
 
 class _Change(NamedTuple):
@@ -82,8 +82,7 @@ class Changes:
 def present(status: MemberStatus, now: datetime) -> list[MemberEvent]:
     """Returns events for a member's current state, for a subscriber that starts `now` without history.
 
-    These events are of no process's life: their `incarnation` is empty, since the member itself may yet tell
-    the same.
+    Their `incarnation` is empty, because the member itself may still report the same events.
     """
     timed_changes = Changes().since(status, now, 0)
     return [msgspec.structs.replace(event, incarnation="") for event in timed_changes[1:] or timed_changes]
@@ -97,21 +96,31 @@ def _term_lags(before: MemberStatus | None, now: MemberStatus) -> bool:
 
 
 def _between(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
-    """`before` is None where nothing is known of this process yet."""
-    in_term = "" if now.term is None else f" in term {now.term}"
-    if now.leads and now.shard:
-        if before is None or not before.leads or before.shard != now.shard:
-            # A detail, because the judge takes every other election for that of the whole system's leader.
-            yield _Change("LeaderElected", f"leads {now.shard}", "detail")
-        if before is not None and not before.leads:
-            yield _Change("ShardTakenOver", f"is now the {now.role} of {now.shard}")
+    """Returns the changes between two statuses. `before` is None for the first status of a process."""
+    if not now.leads:
+        return _changes_of_follower(before, now)
+    if now.shard:
+        return _changes_of_shard_leader(before, now)
+    return _changes_of_leader(before, now)
+
+
+def _changes_of_shard_leader(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
+    if before is None or not before.leads or before.shard != now.shard:
+        # A detail, because the judge takes every other election for that of the whole system's leader.
+        yield _Change("LeaderElected", f"leads {now.shard}", "detail")
+    if before is not None and not before.leads:
+        yield _Change("ShardTakenOver", f"is now the {now.role} of {now.shard}")
+
+
+def _changes_of_leader(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
+    if before is not None and before.leads and before.term == now.term:
         return
-    if now.leads:
-        if before is None or not before.leads or before.term != now.term:
-            verb = "is" if now.role else "leads"
-            is_now = verb if before is None else f"{verb} now"
-            yield _Change("LeaderElected", is_now + (f" the {now.role}" if now.role else "") + in_term)
-        return
+    since = "" if before is None else " now"
+    leads = f"is{since} the {now.role}" if now.role else f"leads{since}"
+    yield _Change("LeaderElected", leads + _in_term(now))
+
+
+def _changes_of_follower(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change]:
     if before is not None:
         if before.leads:
             place = f": it is {_one(now.role)} now" if now.role else ""
@@ -121,7 +130,11 @@ def _between(before: MemberStatus | None, now: MemberStatus) -> Iterator[_Change
         elif now.role and now.role != before.role:
             yield _Change("RoleChanged", f"is now {_one(now.role)}", "detail")
     if now.leader and (before is None or (before.leader, before.term) != (now.leader, now.term)):
-        yield _Change("LeaderKnown", f"follows {now.leader}{in_term}", "detail")
+        yield _Change("LeaderKnown", f"follows {now.leader}{_in_term(now)}", "detail")
+
+
+def _in_term(status: MemberStatus) -> str:
+    return "" if status.term is None else f" in term {status.term}"
 
 
 def _one(role: str) -> str:

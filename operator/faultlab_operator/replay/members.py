@@ -44,8 +44,8 @@ class Members:
         self._drawings = {name: drawing_of(_manifest(record, name)) for name in record.members}
 
     def changes(self, events: Sequence[RunEvent]) -> Iterator[System | Tick | Holds | Spread]:
-        """A `System` whenever one of its members becomes another, how far each has applied its log, and what
-        the system itself shows."""
+        """Yields a `System` whenever a member's state changes, a `Tick` for each checkpoint of a member's
+        log, and the documents that the system itself derives from an event."""
         reported = [event for event in events if event.source == "member" and event.subject in self._homes]
         led = {self._homes[event.subject or ""] for event in reported if is_election(event)}
         moves = [event for event in comings_and_goings(events) if event.subject in self._homes]
@@ -55,32 +55,36 @@ class Members:
             yield self._document(name, self._began_ms, name in led)
         for at_ms, member, event in self._moments(reported):
             name = self._homes[member]
-            if event is not None and event.source == "scenario":
-                self._absent = self._absent - {member} if event.type == JOINED else self._absent | {member}
-            if event is None or event.source == "scenario":
+            if event is None:
                 yield self._document(name, at_ms, name in led)
-                continue
-            kind = self._ids[name].partition("/")[0]
-            shown = (
-                SYSTEMS[kind].display.replay_view(self._ids[name], at_ms, event) if kind in SYSTEMS else None
-            )
-            if shown is not None:
-                yield shown
-            if event.weight == "checkpoint":
-                if state := facts_of(event, ReplicaState):
-                    ends = LogEnds(
-                        keys=state.keys, behind=state.behind, hints=state.hints, picture=state.picture
-                    )
-                    yield Tick(at_ms, logs={self._ids[name]: {member: ends}})
-                elif event.index is not None:
-                    yield Tick(at_ms, logs={self._ids[name]: {member: LogEnds(applied=event.index)}})
-                continue
-            if kind in SYSTEMS and event.type in SYSTEMS[kind].topology.shard_events:
-                continue
-            before = self._views[name][member]
-            self._views[name][member] = after = _after(before, event, name in led)
-            if after != before:
+            elif event.source == "scenario":
+                if event.type == JOINED:
+                    self._absent = self._absent - {member}
+                else:
+                    self._absent = self._absent | {member}
                 yield self._document(name, at_ms, name in led)
+            else:
+                yield from self._apply(member, event, at_ms, name in led)
+
+    def _apply(
+        self, member: str, event: RunEvent, at_ms: int, is_led: bool
+    ) -> Iterator[System | Tick | Holds | Spread]:
+        """Updates a member's view with an event that it reported, and yields the resulting documents."""
+        name = self._homes[member]
+        system_id = self._ids[name]
+        system = SYSTEMS.get(system_id.partition("/")[0])
+        if system is not None and (shown := system.display.replay_view(system_id, at_ms, event)) is not None:
+            yield shown
+        if event.weight == "checkpoint":
+            if (ends := _log_ends(event)) is not None:
+                yield Tick(at_ms, logs={system_id: {member: ends}})
+            return
+        if system is not None and event.type in system.topology.shard_events:
+            return
+        before = self._views[name][member]
+        self._views[name][member] = after = _after(before, event, is_led)
+        if after != before:
+            yield self._document(name, at_ms, is_led)
 
     def _moments(self, reported: Sequence[RunEvent]) -> list[tuple[int, str, RunEvent | None]]:
         """Returns the time, member and event of each change, in order. No event: an outage begins or ends."""
@@ -126,8 +130,15 @@ def _manifest(record: RunRecord, name: str) -> dict[str, Any]:
     }
 
 
+def _log_ends(checkpoint: RunEvent) -> LogEnds | None:
+    """Returns what a checkpoint says about the member's data or log, if anything."""
+    if state := facts_of(checkpoint, ReplicaState):
+        return LogEnds(keys=state.keys, behind=state.behind, hints=state.hints, picture=state.picture)
+    return None if checkpoint.index is None else LogEnds(applied=checkpoint.index)
+
+
 def _after(view: MemberView, event: RunEvent, is_led: bool) -> MemberView:
-    """Applies an event to a member's view. Events say what changes, not all that is so."""
+    """Returns the member's view after an event. What the event does not mention stays as it was."""
     status = view.status
     if status is None or event.type == "Started":
         status = MemberStatus(system="", member=view.name, ready=not is_led)

@@ -28,6 +28,7 @@ from faultlab.history.events import Event, HistoryError
 from faultlab.history.reading import read_events
 from faultlab_operator.common.formatting import at_moment
 from faultlab_operator.core import Key
+from faultlab_operator.faults.resource import FaultResource
 from faultlab_operator.judge.steady.requests import Requests
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.replay.members import Members
@@ -148,8 +149,10 @@ def _runs(run: Recorded) -> Iterator[Run]:
 
 
 def _ended_ms(run: Recorded, verdict: VerdictDocument, spans: Sequence[PhaseSpan]) -> int:
-    """When there was a verdict. One that was given again, days later, ended nothing; nor did that of a
-    simulation, which is given in our time."""
+    """Returns the time of the verdict if it came soon after the last phase, and otherwise that phase's end.
+
+    A run may have been judged again days later, and a simulated run is judged by the real clock.
+    """
     last_ms = max([run.began_ms, *(each.ended_ms or each.began_ms for each in spans)])
     judged_ms = unix_ms(verdict.ended_at) or 0
     judged_within_ms = 2000 * run.record.check_deadline_s
@@ -184,7 +187,7 @@ def _loads(run: Recorded) -> Iterator[Load]:
 
 
 def _writers(run: Recorded) -> tuple[tuple[str, ...], str | None]:
-    """Who wrote the history where there was no load, and of which system."""
+    """Returns the pods that wrote the history of a run without a load, and the id of their system."""
     for name in run.record.members:
         kind = run.record.kinds_of_systems.get(name, "")
         histories = SYSTEMS[kind].clients.histories if kind in SYSTEMS else None
@@ -196,19 +199,56 @@ def _writers(run: Recorded) -> tuple[tuple[str, ...], str | None]:
 
 
 def fault_steps(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
-    """A document for each step of its life."""
+    """Yields a document for each step of the fault's life, or a single one if it never began."""
+    parsed = parsed_fault(_fault_manifest(run.record, fault))
+    document = _fault_document(run, fault, parsed)
+    began_ms, injected_ms = unix_ms(fault.onset), unix_ms(fault.injected_at) or 0
+    if began_ms is None:
+        yield document
+        return
+    ends_ms = None if parsed is None else injected_ms + round(parsed.spec.lasts.ms)
+    if fault.replacement is not None:  # It lasts until the successors are Ready.
+        ends_ms = unix_ms(fault.healed_at)
+    fields: dict[str, Any] = {"began_ms": began_ms, "ends_ms": ends_ms, "phase": "standing"}
+    yield msgspec.structs.replace(document, at_ms=began_ms, **fields)
+    for time, phase, time_field in _later_steps(fault):
+        at_ms = unix_ms(time)
+        if at_ms is None:
+            continue
+        fields["phase"] = phase
+        if time_field is not None:
+            fields[time_field] = at_ms
+        yield msgspec.structs.replace(document, at_ms=max(at_ms, began_ms), **fields)
+
+
+def _later_steps(fault: FaultRecord) -> Iterator[tuple[str | None, str, str | None]]:
+    """Yields each step after the onset: its time if it happened, the new phase, and the time's field."""
+    yield fault.observed_at, "standing", "observed_ms"
+    for gap in fault.gaps:
+        yield gap.started_at, "waiting", None
+        yield gap.ended_at, "standing", None
+    yield fault.healed_at, "healing", "ended_ms"
+    yield fault.heal_verified_at, "over", "verified_ms"
+
+
+def _fault_manifest(record: RunRecord, fault: FaultRecord) -> dict[str, Any]:
+    """Returns the fault's manifest. Its spec is that in the timeline, if the fault comes from there."""
+    spec = fault.spec
+    for index, entry in enumerate(record.spec["timeline"]):
+        if fault_name(record.scenario, index) == fault.name:
+            spec = entry["fault"]["spec"]
+            break
+    return {"kind": fault.kind, "metadata": {"name": fault.name, "namespace": "-"}, "spec": spec}
+
+
+def _fault_document(run: Recorded, fault: FaultRecord, parsed: FaultResource | None) -> Fault:
+    """Returns the document of a fault that never began, on which each step builds."""
     record = run.record
-    index = next(
-        (i for i in range(len(record.spec["timeline"])) if fault_name(record.scenario, i) == fault.name), None
-    )
-    spec = fault.spec if index is None else record.spec["timeline"][index]["fault"]["spec"]
-    manifest = {"kind": fault.kind, "metadata": {"name": fault.name, "namespace": "-"}, "spec": spec}
-    parsed = parsed_fault(manifest)
     # Earlier releases named the pods only in the sentence.
     pods = re.split(r"[\s,;:()]+", fault.does) if fault.pods is None else fault.pods
     touched = [(name, member) for member, name in homes(record).items() if member in pods]
     onsets = tuple(Onset(member, unix_ms(at) or 0) for member, at in fault.onsets.items())
-    document = Fault(
+    return Fault(
         at_ms=run.began_ms,
         id=id_of(Key(fault.kind, record.namespace, fault.name)),
         kind=fault.kind,
@@ -224,29 +264,6 @@ def fault_steps(run: Recorded, fault: FaultRecord) -> Iterator[Fault]:
         onsets=onsets if fault.when else None,
         timing=at_moment(fault.when, fault.nth) if fault.when else "",
     )
-    began_ms, injected_ms = unix_ms(fault.onset), unix_ms(fault.injected_at) or 0
-    if began_ms is None:
-        yield document
-        return
-    ends_ms = None if parsed is None else injected_ms + round(parsed.spec.lasts.ms)
-    if fault.replacement is not None:  # It lasts until the successors are Ready.
-        ends_ms = unix_ms(fault.healed_at)
-    steps: dict[str, Any] = {"began_ms": began_ms, "ends_ms": ends_ms, "phase": "standing"}
-    yield msgspec.structs.replace(document, at_ms=began_ms, **steps)
-    for field, text, phase in (
-        ("observed_ms", fault.observed_at, "standing"),
-        *(
-            (None, at, phase)
-            for gap in fault.gaps
-            for at, phase in ((gap.started_at, "waiting"), (gap.ended_at, "standing"))
-        ),
-        ("ended_ms", fault.healed_at, "healing"),
-        ("verified_ms", fault.heal_verified_at, "over"),
-    ):
-        at_ms = unix_ms(text)
-        if at_ms is not None:
-            steps |= {field: at_ms, "phase": phase} if field else {"phase": phase}
-            yield msgspec.structs.replace(document, at_ms=max(at_ms, began_ms), **steps)
 
 
 def marks_of(run: Recorded, *, everything: bool = False) -> Iterator[Mark]:

@@ -6,7 +6,7 @@ that is. Pure, but for the files.
 """
 
 import heapq
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -32,7 +32,7 @@ class Placed(NamedTuple):
 
     @property
     def first_ns(self) -> int:
-        """The 0 of all of them together."""
+        """The origin of the merged history."""
         return min(self.starts_ns.values())
 
 
@@ -46,18 +46,15 @@ def placed(statuses: Mapping[str, LoadStatus]) -> Placed:
 
 
 def as_one(statuses: Mapping[str, LoadStatus | None]) -> LoadStatus | None:
-    """All writers as if they were one load: it runs once all do, and has finished when all have. None as long
-    as one has not answered yet."""
+    """Returns the writers' statuses as that of one load, or None until all have answered.
+
+    That load runs once all writers do, and has finished when all have.
+    """
     known = {name: each for name, each in statuses.items() if each is not None}
     if len(known) < len(statuses) or not known:
         return None
     some = list(known.values())
-    first, windows = some[0], [each.window for each in some]
-    running_ns = [
-        each.monotonic_ns - each.running_since_monotonic_ns
-        for each in some
-        if each.running_since_monotonic_ns is not None
-    ]
+    first = some[0]
     return LoadStatus(
         name=", ".join(known),
         phase=_phase({each.phase for each in some}),
@@ -66,24 +63,37 @@ def as_one(statuses: Mapping[str, LoadStatus | None]) -> LoadStatus | None:
         info=sum(each.info for each in some),
         missed=sum(each.missed for each in some),
         users=sum(each.users for each in some),
-        window=LoadWindow(
-            operations_per_second=sum(each.operations_per_second for each in windows),
-            writes_offered_per_second=sum(each.writes_offered_per_second for each in windows),
-            ok=sum(each.ok for each in windows),
-            fail=sum(each.fail for each in windows),
-            info=sum(each.info for each in windows),
-            p50_ms=max((each.p50_ms for each in windows if each.p50_ms is not None), default=None),
-            p99_ms=max((each.p99_ms for each in windows if each.p99_ms is not None), default=None),
-        ),
+        window=_window([each.window for each in some]),
         monotonic_ns=first.monotonic_ns,
         wall_time=first.wall_time,
         started_at_monotonic_ns=first.monotonic_ns - (wall_ns(first.wall_time) - placed(known).first_ns),
-        running_since_monotonic_ns=first.monotonic_ns - min(running_ns)
-        if len(running_ns) == len(some)
-        else None,
+        running_since_monotonic_ns=_running_since_ns(some),
         message="; ".join(each.message for each in some if each.message),
         unread=sum(each.unread for each in some),
     )
+
+
+def _window(windows: Sequence[LoadWindow]) -> LoadWindow:
+    """Adds up the rates and counts. Percentiles cannot be added, so each is that of the slowest writer."""
+    return LoadWindow(
+        operations_per_second=sum(each.operations_per_second for each in windows),
+        writes_offered_per_second=sum(each.writes_offered_per_second for each in windows),
+        ok=sum(each.ok for each in windows),
+        fail=sum(each.fail for each in windows),
+        info=sum(each.info for each in windows),
+        p50_ms=max((each.p50_ms for each in windows if each.p50_ms is not None), default=None),
+        p99_ms=max((each.p99_ms for each in windows if each.p99_ms is not None), default=None),
+    )
+
+
+def _running_since_ns(statuses: Sequence[LoadStatus]) -> int | None:
+    """Returns when the last writer began to run, on the first status's clock; None until all run."""
+    running_ns = []
+    for status in statuses:
+        if status.running_since_monotonic_ns is None:
+            return None
+        running_ns.append(status.monotonic_ns - status.running_since_monotonic_ns)
+    return statuses[0].monotonic_ns - min(running_ns)
 
 
 def _phase(phases: set[LoadPhase]) -> LoadPhase:
@@ -94,8 +104,11 @@ def _phase(phases: set[LoadPhase]) -> LoadPhase:
 
 
 def merge(parts: Mapping[str, Path], place: Placed, path: Path) -> int:
-    """Writes one history of all, and says how many bytes it has; no two writers' processes have a number in
-    common. Raises HistoryError and OSError, and leaves `path` as it was."""
+    """Writes the merged history to `path`, and returns its size in bytes.
+
+    Processes are renumbered, so that no two writers share one. Raises HistoryError or OSError, and then
+    leaves `path` as it was.
+    """
     numbers: dict[tuple[str, int | str], int] = {}
 
     def moved(name: str) -> Iterator[Event]:

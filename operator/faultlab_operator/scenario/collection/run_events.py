@@ -4,6 +4,7 @@ Events are derived from observed state, so a restarted operator records each onc
 """
 
 import json
+from collections.abc import Sequence
 from datetime import timedelta
 from typing import Final
 
@@ -19,7 +20,7 @@ from faultlab_operator.runs.record import ABORTED
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.spec_patches import changes_of
-from faultlab_operator.scenario.world import FaultSeen, Observation, Progress
+from faultlab_operator.scenario.world import FaultSeen, LoadSeen, Observation, Progress
 
 SLOW_TO_START: Final = timedelta(seconds=8)
 """After this long, the run reports why it is still waiting for a system."""
@@ -29,47 +30,64 @@ POD_EVENTS: Final = frozenset(
     {"EvictionRefused", "PodTerminating", "PodGone", "SuccessorCreated", "SuccessorReady"}
 )
 """The steps of a replacement. Their `detail` is the pod's name."""
+_LOAD_EVENTS: Final = {"running": "LoadStarted", "finishing": "LoadFinishing", "finished": "LoadFinished"}
+"""The type of the event for each phase of the load that has one."""
 
 
 def record_step(
     recorder: Recorder, scenario: Scenario, before: Progress, after: Progress, seen: Observation, now: str
 ) -> None:
-    """Records what is new; `now` is the time of what has none of its own."""
+    """Records the events that are new. Those without a time of their own get `now`."""
     for phase in after.phases:
         recorder.add("scenario", "PhaseChanged", f"phase {phase.name}", phase.started_at, subject=phase.name)
-    status = seen.load.status
-    changes = status.changes if status is not None else ()
+    _record_reasons(recorder, scenario, after.reasons[len(before.reasons) :], seen.load, now)
+    _record_changes(recorder, scenario, seen, now)
+    _record_waiting(recorder, after, seen, now)
+    for fault in seen.faults.values():
+        record_fault(recorder, fault, now)
+    _record_load(recorder, scenario, seen.load, now)
+
+
+def _record_reasons(
+    recorder: Recorder, scenario: Scenario, reasons: Sequence[str], load: LoadSeen, now: str
+) -> None:
+    """Records the load's changes, and those of the new `reasons` that do not repeat one of them."""
+    changes = load.status.changes if load.status is not None else ()
     for change in changes:
         recorder.add("load", "LoadChanged", change.message, change.wall_time, subject=scenario.metadata.name)
     known_changes = {change.message for change in changes}
-    for reason in [each for each in after.reasons[len(before.reasons) :] if each not in known_changes]:
-        kind = "Aborted" if reason.startswith(ABORTED) else "NotCounting"
-        recorder.add("scenario", kind, reason, now, subject=scenario.metadata.name)
-    _record_changes(recorder, scenario, seen, now)
+    for reason in reasons:
+        if reason not in known_changes:
+            kind = "Aborted" if reason.startswith(ABORTED) else "NotCounting"
+            recorder.add("scenario", kind, reason, now, subject=scenario.metadata.name)
+
+
+def _record_waiting(recorder: Recorder, progress: Progress, seen: Observation, now: str) -> None:
+    """Records what keeps each system from becoming ready."""
     for system, each in seen.systems.items():
         if each.complaint:
             recorder.add_once("scenario", "Waiting", each.complaint, now, subject=each.cause)
-        elif each.message and not each.ready and _waits_long(after, now):
+        elif each.message and not each.ready and _waits_long(progress, now):
             message = f"still waiting for {system.name}: {each.message}"
             recorder.add_once("scenario", "NotReadyYet", message, now, subject=str(system))
-    for fault in seen.faults.values():
-        record_fault(recorder, fault, now)
-    if status is not None and status.phase != "starting":
-        known = {"running": "LoadStarted", "finishing": "LoadFinishing", "finished": "LoadFinished"}
-        if status.phase in known:
-            counts = f"{status.ok} ok, {status.fail} failed, {status.info} unknown"
-            if seen.load.of_requests:  # Which of them failed depends on `failures`.
-                counts = counted(status.ok + status.fail + status.info, "request")
-            message = f"the load is {status.phase}: {counts}"
-            recorder.add_once("load", known[status.phase], message, now, subject=status.name)
-    if seen.load.complaint and not seen.load.failed:
-        recorder.add_once("load", "Waiting", seen.load.complaint, now, subject=scenario.metadata.name)
+
+
+def _record_load(recorder: Recorder, scenario: Scenario, load: LoadSeen, now: str) -> None:
+    status = load.status
+    if status is not None and status.phase in _LOAD_EVENTS:
+        counts = f"{status.ok} ok, {status.fail} failed, {status.info} unknown"
+        if load.of_requests:  # Which of them failed depends on `failures`.
+            counts = counted(status.ok + status.fail + status.info, "request")
+        message = f"the load is {status.phase}: {counts}"
+        recorder.add_once("load", _LOAD_EVENTS[status.phase], message, now, subject=status.name)
+    if load.complaint and not load.failed:
+        recorder.add_once("load", "Waiting", load.complaint, now, subject=scenario.metadata.name)
     if status is not None and status.set_aside:
         recorder.add_once(
             "load", "SettingsSetAside", describe_set_aside(status.set_aside), now, subject=status.name
         )
-    if seen.load.failed:
-        recorder.add_once("load", "LoadFailed", seen.load.failed, now, subject=scenario.metadata.name)
+    if load.failed:
+        recorder.add_once("load", "LoadFailed", load.failed, now, subject=scenario.metadata.name)
 
 
 def _record_changes(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> None:
@@ -139,7 +157,7 @@ def _record_impact(recorder: Recorder, record: FaultRecord, now: str) -> None:
 
 
 def _record_replacement(recorder: Recorder, fault: str, replacement: Replacement) -> None:
-    """Of many pods, each one's steps are details."""
+    """Records the steps of each pod: as news if there are few pods, otherwise as details."""
     weight: Weight = "news" if len(replacement.removed) <= MAX_NAMED else "detail"
 
     def add(type_: str, pod: str, what: str, moment: str | None) -> None:

@@ -10,35 +10,39 @@ from faultlab_operator.scenario.resource import ScenarioSpec
 
 
 def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
-    """`of_requests`: whether the load is a service's; see `RunRecord.of_requests`."""
+    """Yields a message for each mistake. `of_requests` is true for a service's load, as in `RunRecord`."""
     expect, has_faults = [each.entry() for each in spec.expectations], bool(spec.timeline or spec.nemesis)
-    steady = ", ".join(STEADY)
     if spec.abort_when is not None and spec.load is None:
         yield "abortWhen watches a load, and this scenario has none: leave it out"
     if spec.expect is None and not of_requests:
         yield "expect may be left out only for a service: write for example expect: [{check: linearizable}]"
     for index, entry in enumerate(expect):
-        name = ANOMALIES.get(str(entry.anomaly)) or check_of(entry)
-        periods = set(entry.periods)
-        if name not in STEADY:
-            if of_requests and (name in CHECKS or name in NUMBERS):
-                yield (
-                    f"expect[{index}]: {name} is about a store, and this load sends requests to a service: "
-                    f"write one of {steady}"
-                )
-            elif periods.intersection(PERIODS):
-                yield f"expect[{index}]: {name} is measured during warmUp, settle or one fault: timeline.0"
-        elif entry.endpoint and not of_requests:
-            yield f"expect[{index}]: only a service has endpoints, and this load is a store's: leave it out"
-        elif not has_faults and (name == RECOVERED or "fault" in periods):
-            yield (
-                f"expect[{index}]: this scenario has no fault: write a timeline, or bound the whole run with "
-                "during: before"
-            )
-        elif _is_percentage(name, entry) and (of_requests or periods.intersection(PERIODS)):
-            yield f'expect[{index}]: {name} is a share between 0 and 1: write "0.05" for 5%'
+        if error := _entry_error(entry, of_requests=of_requests, has_faults=has_faults):
+            yield f"expect[{index}]: {error}"
     if of_requests and not any(check_of(entry) in STEADY for entry in expect):
-        yield f"expect: nothing is expected of the service: write at least one of {steady}"
+        yield f"expect: nothing is expected of the service: write at least one of {', '.join(STEADY)}"
+
+
+def _entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool) -> str:
+    """Returns the first mistake in one expectation; empty if it has none."""
+    name = ANOMALIES.get(str(entry.anomaly)) or check_of(entry)
+    periods = set(entry.periods)
+    if name not in STEADY:
+        if of_requests and (name in CHECKS or name in NUMBERS):
+            return (
+                f"{name} is about a store, and this load sends requests to a service: "
+                f"write one of {', '.join(STEADY)}"
+            )
+        if periods.intersection(PERIODS):
+            return f"{name} is measured during warmUp, settle or one fault: timeline.0"
+        return ""
+    if entry.endpoint and not of_requests:
+        return "only a service has endpoints, and this load is a store's: leave it out"
+    if not has_faults and (name == RECOVERED or "fault" in periods):
+        return "this scenario has no fault: write a timeline, or bound the whole run with during: before"
+    if _is_percentage(name, entry) and (of_requests or periods.intersection(PERIODS)):
+        return f'{name} is a share between 0 and 1: write "0.05" for 5%'
+    return ""
 
 
 def _is_percentage(name: str, entry: ExpectEntry) -> bool:

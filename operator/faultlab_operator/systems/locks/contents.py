@@ -1,7 +1,6 @@
 """Checks the final data under a lock against the outcomes of the clients' writes. Pure.
 
-The guard is a witness like any other: that it says of each write whether it was taken proves little if it
-keeps something else.
+The guard is checked too: its replies to the writes prove little if it stores something else.
 """
 
 from collections.abc import Sequence
@@ -19,7 +18,7 @@ NAME: Final = "contentsAgree"
 
 
 def nothing_seen(_events: Sequence[RunEvent]) -> tuple[int, Finding | None]:
-    """The guard itself sees nothing wrong with what it keeps."""
+    """Returns no finding: the guard reports no events about its data, so only the history is checked."""
     return 0, None
 
 
@@ -59,7 +58,7 @@ def lower_token(history: Sequence[Event]) -> str | None:
 
 
 def _last_read(history: Sequence[Event]) -> tuple[int, Contents] | None:
-    """When it began, and what it found."""
+    """Returns the start time and the result of the last successful read of the data, if there is one."""
     found, began_ns = None, dict[int | str, int]()
     for event in history:
         if event.f != CONTENTS:
@@ -72,20 +71,38 @@ def _last_read(history: Sequence[Event]) -> tuple[int, Contents] | None:
 
 
 def _difference(kept: Kept, writes: dict[str, Operation], place: int, read_ns: int) -> str | None:
-    """`place`: of the register in the answer to a write. What is older than the ledger is not checked."""
+    """Returns how a register differs from what its writers were told, or None if it does not.
+
+    `place` is the register's index in the reply to a write, and `read_ns` is when the final read began.
+    """
     if kept.ledger and kept.value != kept.ledger[-1]:
         return f"has the value {kept.value}, and {kept.ledger[-1]} wrote last"
+    return _wrong_write(kept, writes, place) or _missing_write(kept, writes, place, read_ns)
+
+
+def _wrong_write(kept: Kept, writes: dict[str, Operation], place: int) -> str | None:
+    """Describes the first write in the ledger that was never sent, was refused or is out of order."""
     latest_ns, before = 0, ""
     for hold in kept.ledger:
         write = writes.get(hold)
-        if write is None or (write.outcome == "ok" and not write.result[place]):
-            return f"has a write of {hold}, which was {'never sent' if write is None else 'refused'}"
+        if write is None:
+            return f"has a write of {hold}, which was never sent"
+        if write.outcome == "ok" and not write.result[place]:
+            return f"has a write of {hold}, which was refused"
         if write.end is not None and write.outcome == "ok" and write.end < latest_ns:
             return f"has the write of {hold} after that of {before}, which was sent later"
         if write.start > latest_ns:
             latest_ns, before = write.start, hold
-    oldest = writes[kept.ledger[0]] if kept.writes > len(kept.ledger) else None
-    since_ns = 0 if oldest is None else read_ns if oldest.end is None else oldest.end
+    return None
+
+
+def _missing_write(kept: Kept, writes: dict[str, Operation], place: int, read_ns: int) -> str | None:
+    """Describes the first write that was acknowledged before the final read and is not in the ledger."""
+    since_ns = 0
+    if kept.writes > len(kept.ledger):
+        # The ledger has dropped its oldest entries, so writes from before its first cannot be checked.
+        oldest = writes[kept.ledger[0]]
+        since_ns = read_ns if oldest.end is None else oldest.end
     there = set(kept.ledger)
     for hold, write in writes.items():
         taken = write.outcome == "ok" and write.result[place]

@@ -22,11 +22,11 @@ _APART_NS: Final = 5 * NS_PER_MS
 class _Pause(NamedTuple):
     fault: Injected
     hold: Hold
-    """The one that the pause interrupted."""
+    """The hold that the pause interrupted."""
     others: list[Hold]
-    """Those that began during the pause."""
+    """The holds that began during the pause."""
     write: Operation | None
-    """That of the interrupted hold."""
+    """The write of the interrupted hold."""
 
 
 def _pause(run: FinishedRun) -> _Pause | None:
@@ -49,7 +49,7 @@ def _write_of(run: FinishedRun, hold: Hold) -> Operation | None:
 
 
 def _accepted(write: Operation) -> bool:
-    """By the register that checks fencing tokens, where the lock has any."""
+    """Whether the write was accepted by the register that checks fencing tokens, if the lock has any."""
     return bool(write.result[2])
 
 
@@ -112,15 +112,25 @@ def _with_token(hold: Hold) -> str:
 
 
 def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
-    holds = holds_of(run.operations)
     if member.endswith(f"-{GUARD}-0"):
-        writes = [op for op in run.operations if op.f == "guarded" and op.outcome == "ok" and _accepted(op)]
-        writes = [write for write in writes if (write.completed or 0) <= at_ns and write.value in holds]
-        if not writes:
-            return ""
-        last = holds[max(writes, key=lambda write: write.completed or 0).value]
-        writer = _names(run).get(last.pod, "")[-1:]
-        return f"value of {writer}" if last.token is None else f"{writer}, token {last.token}"
+        return _storage_caption(run, at_ns)
+    return _client_caption(run, member, at_ns)
+
+
+def _storage_caption(run: FinishedRun, at_ns: int) -> str:
+    """Says whose write the storage accepted last; empty before the first."""
+    holds = holds_of(run.operations)
+    writes = [op for op in run.operations if op.f == "guarded" and op.outcome == "ok" and _accepted(op)]
+    writes = [write for write in writes if (write.completed or 0) <= at_ns and write.value in holds]
+    if not writes:
+        return ""
+    last = holds[max(writes, key=lambda write: write.completed or 0).value]
+    writer = _names(run).get(last.pod, "")[-1:]
+    return f"value of {writer}" if last.token is None else f"{writer}, token {last.token}"
+
+
+def _client_caption(run: FinishedRun, member: str, at_ns: int) -> str:
+    """Says that the client has the lock, or that its lease ran out during the pause; otherwise empty."""
     pause = _pause(run)
     if pause and member == pause.hold.pod:
         # It learns nothing while it is paused, so its own hold goes on whatever the lease does.
@@ -128,7 +138,7 @@ def _caption(run: FinishedRun, member: str, at_ns: int) -> str:
         if from_ns <= at_ns <= pause.fault.end_ns:
             is_over = pause.hold.expired and (pause.hold.until_ns or 0) <= at_ns
             return "lease ran out" if is_over else "has the lock"
-    for hold in holds.values():
+    for hold in holds_of(run.operations).values():
         if hold.pod == member and hold.from_ns <= at_ns < (hold.until_ns or at_ns + 1):
             return "has the lock"
     return ""

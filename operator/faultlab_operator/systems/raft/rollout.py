@@ -20,8 +20,8 @@ from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.systems.raft.summary import summarise
 
 CLOSE: Final = 1000
-"""Entries that a member's log may be behind the leader's commit index and count as caught up: what some
-tenths of a second of the heaviest load amount to, and what replication then catches up with by itself."""
+"""A member counts as caught up if its log is at most this many entries behind the leader's commit index.
+The heaviest load writes as many in some tenths of a second, and replication closes that gap by itself."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,11 +39,11 @@ class Member:
     stale: bool = False
     """Whether the pod runs an outdated template."""
     runs: bool = False
-    """The container's process is there, whatever it does."""
+    """Whether its container is running, ready or not."""
     ready: bool = False
     """The pod's own Ready."""
     trouble: str = ""
-    """Why its container waits or fell, as the pod says."""
+    """Why its container is waiting or the pod cannot be scheduled, as the pod's status says."""
     problem: str = ""
     """Why it does not take part as it should, in words; empty if it does."""
 
@@ -51,8 +51,7 @@ class Member:
 def observe_members(
     names: Sequence[str], pods: Sequence[Mapping[str, Any]], wanted_hash: str, views: Mapping[str, MemberView]
 ) -> tuple[Member, ...]:
-    """The members, each with what is amiss. `pods` are all of the cluster's own, those on the way out
-    included."""
+    """Returns the members with their problems. `pods` are all of the cluster's, terminating ones too."""
     by_name = {str(pod["metadata"]["name"]): pod for pod in pods}
     leader = summarise(views).leader
     led_by = views.get(leader or "")
@@ -60,22 +59,31 @@ def observe_members(
 
 
 def next_to_restart(members: Sequence[Member], leader: str | None) -> Member | None:
-    """The member to restart now; None while it is not safe or none is stale."""
-    amiss = [member for member in members if member.problem]
+    """Returns the member to restart now; None while that is not safe or none is stale."""
     stale = [member for member in members if member.stale and member.pod == "there"]
-    if not amiss:
-        followers = [member for member in stale if member.name != leader]
-        return (followers or stale)[-1] if stale else None
-    # A process that is not there serves nobody, nor do processes of which none is ready: replacing such a
-    # pod costs nothing.
-    idle = [member for member in stale if not member.runs or not any(each.ready for each in members)]
-    if idle:
-        return idle[-1]
-    odd = amiss[0]
-    if len(amiss) == 1 and odd in stale and not odd.ready and odd.name != leader:
-        # If the template works for the other members, it is not the cause.
-        return odd if all(odd.template != member.template for member in members if member != odd) else None
-    return None
+    if not stale:
+        return None
+    if any(member.problem for member in members):
+        return _restart_despite_problems(members, stale, leader)
+    followers = [member for member in stale if member.name != leader]
+    return (followers or stale)[-1]
+
+
+def _restart_despite_problems(
+    members: Sequence[Member], stale: Sequence[Member], leader: str | None
+) -> Member | None:
+    """Returns a stale member that serves nobody, so that restarting it costs nothing; or None."""
+    if not any(member.ready for member in members):
+        return stale[-1]
+    if not_running := [member for member in stale if not member.runs]:
+        return not_running[-1]
+    broken, *also_broken = (member for member in members if member.problem)
+    if also_broken or broken not in stale or broken.ready or broken.name == leader:
+        return None
+    # If the template works for another member, it is not the cause.
+    if any(member.template == broken.template for member in members if member != broken):
+        return None
+    return broken
 
 
 def successor(members: Sequence[Member], leader: Member, priorities: Mapping[str, int]) -> Member | None:

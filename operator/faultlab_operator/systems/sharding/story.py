@@ -1,5 +1,6 @@
 """A sharded store's part of a run's story: failovers, decisions about hot spots, and moves. Pure."""
 
+from collections.abc import Sequence
 from typing import Final
 
 from faultlab.contract.facts import with_facts
@@ -8,7 +9,7 @@ from faultlab.contract.lesson import Figure
 from faultlab_operator.common.formatting import counted, seconds, times
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.systems.contract import ReportSection, Sentence, SystemRun
-from faultlab_operator.systems.sharding.failover import failovers, sentences, summary
+from faultlab_operator.systems.sharding.failover import Failover, failovers, sentences, summary
 from faultlab_operator.systems.sharding.heat import in_words, under_load
 
 MAX_DECISIONS: Final = 12
@@ -21,35 +22,60 @@ DIRECTORY: Final = (
 
 
 def story(run: SystemRun) -> ReportSection:
-    """An account with sentences, the failover and the figures of both."""
-    notices = list(with_facts(under_load(run).events, Notice))
-    decisions = [(event, notice) for event, notice in notices if event.type in DECISIONS]
-    decisions = decisions or [(event, notice) for event, notice in notices if event.type == "HotSpotFound"]
-    decided = sorted(
-        Sentence(event.time_ns, f"At {seconds(event.time_ns)}: {in_words(notice).rstrip('.')}.")
-        for event, notice in decisions
-        if event.time_ns is not None
-    )
-    totals = []
-    if moved := len({event.index for event in run.events if event.type == "MoveDone"}):
-        totals.append(f"Keys moved from one group of nodes to another {times(moved)}.")
-    if len(decided) > MAX_DECISIONS:
-        totals.append(f"The run's events list {counted(len(decided) - MAX_DECISIONS, 'more decision')}.")
-    found = failovers(run) if run.faults else []
-    headline = [summary(found)] if found else []
-    if not run.faults:
+    """Returns the report's sentences and figures about failovers, hot spots and moves."""
+    decided = _decisions(run)
+    moved = len({event.index for event in run.events if event.type == "MoveDone"})
+    totals = _totals(moved, len(decided))
+    if run.faults:
+        found = failovers(run)
+        headline = [summary(found)] if found else []
+    else:
+        found = []
         headline = [decided[0].text] if decided else totals[:1]
-    figures = [Figure("shardMoves", "Moves, splits and merges", moved)]
-    if found:
-        taken_over = len({each.shard for each in found if each.new})
-        figures.insert(0, Figure("shardsTakenOver", "Shards that got a new leader", taken_over))
-    slowest_ns = max((each.gap_ns for each in found if each.new), default=0)
     return ReportSection(
         timed=(*sentences(found), *decided[:MAX_DECISIONS]),
         story=(*totals, DIRECTORY),
         headline=tuple(headline),
-        figures=tuple(figures),
-        failover=(slowest_ns / NS_PER_MS, "the longest gap between writes to a shard that changed its leader")
-        if slowest_ns
-        else (None, "no shard was seen to change its leader while clients wrote to it"),
+        figures=_figures(found, moved),
+        failover=_slowest_failover(found),
     )
+
+
+def _decisions(run: SystemRun) -> list[Sentence]:
+    """Returns a sentence for each decision, in order of time; without any, one for each hot spot."""
+    notices = list(with_facts(under_load(run).events, Notice))
+    chosen = [(event, notice) for event, notice in notices if event.type in DECISIONS]
+    if not chosen:
+        chosen = [(event, notice) for event, notice in notices if event.type == "HotSpotFound"]
+    return sorted(
+        Sentence(event.time_ns, f"At {seconds(event.time_ns)}: {in_words(notice).rstrip('.')}.")
+        for event, notice in chosen
+        if event.time_ns is not None
+    )
+
+
+def _totals(moves: int, decisions: int) -> list[str]:
+    """Returns the sentences that count the moves, and the decisions that the story leaves out."""
+    totals = []
+    if moves:
+        totals.append(f"Keys moved from one group of nodes to another {times(moves)}.")
+    if decisions > MAX_DECISIONS:
+        totals.append(f"The run's events list {counted(decisions - MAX_DECISIONS, 'more decision')}.")
+    return totals
+
+
+def _figures(found: Sequence[Failover], moves: int) -> tuple[Figure, ...]:
+    figures = []
+    if found:
+        taken_over = len({each.shard for each in found if each.new})
+        figures.append(Figure("shardsTakenOver", "Shards that got a new leader", taken_over))
+    figures.append(Figure("shardMoves", "Moves, splits and merges", moves))
+    return tuple(figures)
+
+
+def _slowest_failover(found: Sequence[Failover]) -> tuple[float | None, str]:
+    """Returns the longest failover in ms with its meaning, or None with the reason why there is none."""
+    slowest_ns = max((each.gap_ns for each in found if each.new), default=0)
+    if not slowest_ns:
+        return None, "no shard was seen to change its leader while clients wrote to it"
+    return slowest_ns / NS_PER_MS, "the longest gap between writes to a shard that changed its leader"
