@@ -68,6 +68,7 @@
         - reference/resources/scenario.md
         - reference/resources/*.md
     - reference/checks.md
+    - reference/doubts.md
     - reference/scenarios.md
     - reference/commands.md
     - reference/*.md

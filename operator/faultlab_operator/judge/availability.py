@@ -17,6 +17,8 @@ from faultlab.history.table import (
 )
 from faultlab.history.totals import Totals, totals
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
+from faultlab_operator.judge import doubts
+from faultlab_operator.judge.doubts import Reason
 
 MINIMUM_WRITES_PER_S = 200.0
 """Below this, the gaps between writes are too coarse for a failover or an unavailability in ms."""
@@ -181,8 +183,8 @@ def invoked_within(operations: Sequence[Operation], window: Window) -> Iterator[
 
 def too_little_load(
     operations: Sequence[Operation], fault: Window, sides: Sequence[frozenset[str]], name: str, minimum: int
-) -> list[str]:
-    """Why the load during the fault proves nothing, or nothing at all.
+) -> list[Reason]:
+    """Returns why the load during the fault proves nothing; empty if it was enough.
 
     `sides` are the sets of members that each must have had clients; a side none of whose members a
     client was connected to got no operation.
@@ -190,13 +192,6 @@ def too_little_load(
     reached = Counter(op.last_member for op in invoked_within(operations, fault))
     reasons = []
     if reached.total() < minimum:
-        reasons.append(
-            f"only {reached.total()} operations were invoked during {name}; "
-            f"at least {minimum} are needed to say anything"
-        )
-    reasons += [
-        f"no operation was invoked during {name} on the side of {', '.join(sorted(side))}"
-        for side in sides
-        if side and side.isdisjoint(reached)
-    ]
-    return reasons
+        reasons.append(doubts.TOO_FEW_OPERATIONS.about(count=reached.total(), fault=name, minimum=minimum))
+    unreached = [", ".join(sorted(side)) for side in sides if side and side.isdisjoint(reached)]
+    return reasons + [doubts.SIDE_WITHOUT_LOAD.about(fault=name, side=side) for side in unreached]

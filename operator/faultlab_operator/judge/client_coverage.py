@@ -12,13 +12,13 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from faultlab.history.operations import Operation
-from faultlab.history.table import (
-    between,
-)
+from faultlab.history.table import between
 from faultlab.history.totals import totals
 from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge import doubts
 from faultlab_operator.judge.activity import TICK_NS, activity
 from faultlab_operator.judge.availability import Window, invoked_within
+from faultlab_operator.judge.doubts import Reason
 
 MIN_IDLE_NS = NS_PER_S
 """A shorter pause proves nothing: a busy machine may let a load generator wait as long."""
@@ -43,7 +43,7 @@ def uncovered_sides(
     steady: Window,
     longest_ns: int,
     held_up: Sequence[Window] = (),
-) -> list[str]:
+) -> list[Reason]:
     """Why the load proves too little, a reason for each part and side; empty where clients were at work.
 
     `operations` are in the order of their invocation, up to the end of the load. No client waits longer than
@@ -61,8 +61,13 @@ def uncovered_sides(
                 continue
             where = "" if side == everywhere else f" on the side of {', '.join(sorted(side))}"
             reasons.append(
-                f"no client was active{where} for {silent.seconds:.1f} of the {part.window.seconds:.1f} s "
-                f"of {part.name}, from {silent.start_ns / NS_PER_S:.1f} s on"
+                doubts.CLIENTS_IDLE.about(
+                    where=where,
+                    idle_s=silent.seconds,
+                    length_s=part.window.seconds,
+                    part=part.name,
+                    start_s=silent.start_ns / NS_PER_S,
+                )
             )
             if side == everywhere:
                 break

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from faultlab.contract.run import CheckRecord, Verdict
 from faultlab_operator.judge.checks.general import Findings
+from faultlab_operator.judge.doubts import ABORTED, Reason
 from faultlab_operator.judge.expectations import check_expectations, is_proof
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
@@ -21,7 +22,7 @@ from faultlab_operator.judge.replaced_pods import unrecovered
 from faultlab_operator.judge.steady.catalog import RECOVERED, STEADY, check_of
 from faultlab_operator.judge.steady.unready import unready_doubts
 from faultlab_operator.judge.subjects.contract import Subject
-from faultlab_operator.judge.validity import failed_to_start, invalidity_reasons
+from faultlab_operator.judge.validity import invalidity_reasons
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.contract import ReportSection
@@ -30,30 +31,33 @@ from faultlab_operator.systems.contract import ReportSection
 @dataclass(frozen=True)
 class Decision:
     verdict: Verdict
-    reasons: tuple[str, ...]
-    """Why it is not a Pass, the deciding ones first."""
     checks: tuple[CheckRecord, ...]
-    counts: bool
-    """Whether the run was carried out well enough for any expectation to decide it."""
+    doubts: tuple[Reason, ...]
     checked_figures: ReportSection
     """The figures that were measured for an expectation."""
     checked_orders: tuple[ReportSection, ...]
     """Likewise, the orders of the members' events."""
 
+    @property
+    def counts(self) -> bool:
+        """Whether the run was carried out well enough for any expectation to decide it."""
+        return not any(reason.doubt.invalidates for reason in self.doubts)
+
 
 def decide(measured: Measurements, subject: Subject, checker: Checker, deadline: float) -> Decision:
     """`deadline` is of `time.monotonic()`. Raises SpecError for an expectation that is not known."""
     record = measured.record
-    findings = Findings(measured, subject.times, checker, deadline)
+    findings = Findings(measured, subject.times, subject.steady_state, checker, deadline)
     checks = check_expectations(_expectations(record), findings)
-    invalidity = invalidity_reasons(measured, subject)
-    doubts = [*subject.doubts(), *unready_doubts(record)]
-    verdict = _verdict(record, checks, invalidity, doubts)
+    doubts = (
+        *invalidity_reasons(measured, subject),
+        *subject.doubts(),
+        *unready_doubts(record, subject.unready),
+    )
     return Decision(
-        verdict=verdict,
-        reasons=_reasons(record, verdict, checks, invalidity, doubts),
+        verdict=_verdict(record, checks, doubts),
         checks=tuple(checks),
-        counts=not invalidity,
+        doubts=doubts,
         checked_figures=findings.figures.account(),
         checked_orders=tuple(findings.orders.accounts),
     )
@@ -67,17 +71,15 @@ def _expectations(record: RunRecord) -> list[ExpectEntry]:
     return expect
 
 
-def _verdict(
-    record: RunRecord, checks: Sequence[CheckRecord], invalidity: Sequence[str], doubts: Sequence[str]
-) -> Verdict:
-    """`invalidity` says why the run does not count. `doubts` rule out a Pass, and leave a Fail standing."""
+def _verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Sequence[Reason]) -> Verdict:
+    invalidity = [reason.doubt for reason in doubts if reason.doubt.invalidates]
     failed = [check for check in checks if check.result == "fail"]
     if any(_is_proof_in_any_run(record, check) for check in failed):
         return "Fail"
     if record.aborted:
         # Other expectations may have been unmet only because the run was cut short.
         broke_a_bound = any(check.check in STEADY and not check.anomaly for check in failed)
-        was_only_aborted = all(reason == record.aborted for reason in invalidity)
+        was_only_aborted = all(doubt is ABORTED for doubt in invalidity)
         return "Fail" if broke_a_bound and was_only_aborted else "Inconclusive"
     if invalidity:
         return "Inconclusive"
@@ -92,22 +94,3 @@ def _is_proof_in_any_run(record: RunRecord, failed: CheckRecord) -> bool:
     """A pod without a successor is such a proof too: it needs no history, which may have been cut short."""
     lacks_successor = failed.check == RECOVERED and not failed.anomaly and bool(unrecovered(record))
     return lacks_successor or is_proof(failed)
-
-
-def _reasons(
-    record: RunRecord,
-    verdict: Verdict,
-    checks: Sequence[CheckRecord],
-    invalidity: Sequence[str],
-    doubts: Sequence[str],
-) -> tuple[str, ...]:
-    if verdict == "Inconclusive" and failed_to_start(record):
-        return (*invalidity, *doubts)  # What the checks lack only follows from that.
-    violated = [f"{check.name}: {check.message}" for check in checks if check.result == "fail"]
-    unknown = [f"{check.name} is unknown: {check.message}" for check in checks if check.result == "unknown"]
-    if record.aborted:
-        others = [reason for reason in invalidity if reason != record.aborted]
-        return (record.aborted, *violated, *others, *doubts, *unknown)
-    if verdict == "Fail":
-        return (*violated, *invalidity, *doubts, *unknown)
-    return (*invalidity, *doubts, *unknown, *violated)

@@ -13,9 +13,11 @@ from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.prevention import prevention_notes
 from faultlab_operator.judge.reachability import leader_title
 from faultlab_operator.judge.replaced_pods import replacement_tables
-from faultlab_operator.judge.steady.account import cpu_tables
+from faultlab_operator.judge.steady.account import cpu_by_period, cpu_tables
 from faultlab_operator.judge.steady.unready import unready_notes
 from faultlab_operator.judge.subjects.contract import Subject
+from faultlab_operator.judge.validity import failed_to_start
+from faultlab_operator.runs.record import RunRecord
 
 
 def describe(measured: Measurements, subject: Subject, decision: Decision) -> VerdictDocument:
@@ -26,7 +28,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
 
     # A run that does not count cannot show that a setting prevented anything.
     prevented = prevention_notes(checks) if decision.counts else ()
-    notes = (*unready_notes(record), *prevented, *told.notes)
+    notes = (*unready_notes(record, subject.unready), *prevented, *told.notes)
 
     own_figures = [figure for section in sections for figure in section.figures]
     lesson = compose(run, decision.verdict, checks, told.story, ranked(checks, own_figures, told.figures))
@@ -36,9 +38,11 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
 
     own_tables = [table for section in sections for table in section.tables]
     elections, times = measured.elections, subject.times
+    cpu = cpu_by_period(subject.steady_state)
     return VerdictDocument(
         verdict=decision.verdict,
-        reasons=decision.reasons,
+        reasons=_reasons(record, decision),
+        doubts=tuple(dict.fromkeys(reason.doubt.name for reason in decision.doubts)),
         scenario=record.scenario,
         namespace=record.namespace,
         world=record.world,
@@ -66,9 +70,27 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         not_stated={name: time.reason for name, time in times.items() if time.ms is None},
         served=told.served,
         heat_maps=tuple(heat_map for section in sections for heat_map in section.heat_maps),
-        tables=(*replacement_tables(record), *told.tables, *own_tables, *cpu_tables(measured.cpu)),
+        tables=(*replacement_tables(record), *told.tables, *own_tables, *cpu_tables(cpu)),
         service=told.service,
         aborted=record.aborted,
-        cpu=measured.cpu,
+        cpu=cpu,
         lesson=lesson,
     )
+
+
+def _reasons(record: RunRecord, decision: Decision) -> tuple[str, ...]:
+    """Returns why the run is not a Pass, the deciding reasons first."""
+    invalidity = [reason.text for reason in decision.doubts if reason.doubt.invalidates]
+    doubts = [reason.text for reason in decision.doubts if not reason.doubt.invalidates]
+    if decision.verdict == "Inconclusive" and failed_to_start(record):
+        return (*invalidity, *doubts)  # What the checks lack only follows from that.
+
+    checks = decision.checks
+    violated = [f"{check.name}: {check.message}" for check in checks if check.result == "fail"]
+    unknown = [f"{check.name} is unknown: {check.message}" for check in checks if check.result == "unknown"]
+    if record.aborted:
+        others = [reason for reason in invalidity if reason != record.aborted]
+        return (record.aborted, *violated, *others, *doubts, *unknown)
+    if decision.verdict == "Fail":
+        return (*violated, *invalidity, *doubts, *unknown)
+    return (*invalidity, *doubts, *unknown, *violated)

@@ -10,8 +10,10 @@ from faultlab.contract.load import Arrival
 from faultlab.history.operations import Operation
 from faultlab.history.table import around
 from faultlab_operator.common.times import NS_PER_MS
+from faultlab_operator.judge import doubts
 from faultlab_operator.judge.activity import LATENCY_STEP_NS, Activity, activity
 from faultlab_operator.judge.availability import Window, due_within, offered_writes_per_s
+from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.served_ratio import share_served
 from faultlab_operator.systems.contract import DEFAULT_PROFILE
 
@@ -25,7 +27,7 @@ MET: Final = 0.9
 
 def too_slow(
     arrival: Arrival, operations: Sequence[Operation], steady: Window, limit_ms: float
-) -> str | None:
+) -> Reason | None:
     """Returns why the machine was too slow for a valid run, or None.
 
     In a closed loop many users make long queues by themselves; that is no sign of a slow machine.
@@ -33,10 +35,7 @@ def too_slow(
     late_ms = _median_ms(Activity(due_within(operations, steady)).latencies)
     if arrival.mode != "constantRate" or late_ms is None or late_ms < TOO_LATE * limit_ms:
         return None
-    return (
-        f"this machine was too slow to prove anything: before any fault half of the answers took longer than "
-        f"{late_ms:.0f} ms; use a lower arrival.operationsPerSecond, or close what else runs on it"
-    )
+    return doubts.MACHINE_TOO_SLOW.about(late_ms=late_ms)
 
 
 def calibration_notes(

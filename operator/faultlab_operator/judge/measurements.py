@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from faultlab.contract.load import LoadChange
-from faultlab.contract.run import PeriodCpu, RunEvent
+from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
 from faultlab.history.table import without
 from faultlab_operator.common.times import wall_ns
@@ -14,8 +14,6 @@ from faultlab_operator.judge.gaps import first_gap_ns
 from faultlab_operator.judge.invariants import accounts, numbers
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.steady.account import cpu_by_period
-from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.windows import (
     FaultWindow,
     deferred_writes,
@@ -67,8 +65,6 @@ class Measurements:
     lasting: Sequence[Operation]
     """The operations without the writes that helped nobody: lost ones, and those refused on purpose."""
     durability: DurabilityChecks
-    steady_state: SteadyState
-    cpu: tuple[PeriodCpu, ...]
     elections: Elections
     own_failover: tuple[float | None, str] | None
     """See `ReportSection.failover`: a system with several leaders measures their failovers itself."""
@@ -83,13 +79,12 @@ class Measurements:
 
 
 def measure(run: RecordedRun) -> Measurements:
-    """Takes the measurements. `durability` and `steady_state` compute theirs when they are first asked."""
+    """Takes the measurements. `durability` computes its own when it is first asked."""
     record = run.record
     faults, changes = fault_windows(record), load_changes(run.history)
     useless_writes = [*run.kept.gone, *run.dropped, *deferred_writes(record, run.operations)]
     by_system = accounts(run, faults)
     under_load = by_system.get(record.under_load, ReportSection())
-    steady_state = SteadyState(run, faults, changes)
     return Measurements(
         run=run,
         faults=faults,
@@ -99,8 +94,6 @@ def measure(run: RecordedRun) -> Measurements:
         gap_ns=first_gap_ns(record, run.history),
         lasting=without(run.operations, useless_writes),
         durability=DurabilityChecks(run, [fault.window for fault in faults]),
-        steady_state=steady_state,
-        cpu=cpu_by_period(steady_state),
         elections=_elections(run, under_load),
         own_failover=under_load.failover,
         accounts=by_system,

@@ -4,12 +4,12 @@ from collections.abc import Sequence
 
 from faultlab.contract.run import FaultRecord, PhaseRecord
 from faultlab.history.operations import Operation
-from faultlab.history.table import (
-    around,
-)
+from faultlab.history.table import around
 from faultlab_operator.common.formatting import duration, names, seconds
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
+from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window, invoked_within
+from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.replaced_pods import never_recovered
 from faultlab_operator.judge.subjects.contract import Subject
@@ -18,16 +18,18 @@ from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord
 
 
-def invalidity_reasons(measured: Measurements, subject: Subject) -> list[str]:
-    """Returns the reasons why the run does not count, in order of occurrence; empty if it counts."""
+def invalidity_reasons(measured: Measurements, subject: Subject) -> list[Reason]:
+    """Returns the reasons for which any run may not count, in order of occurrence."""
     record = measured.record
+    reasons = _seen_by_the_operator(measured)
     if failed_to_start(record):
-        return [*record.reasons, _how_to_retry(record), *subject.load_errors()]
-    reasons = [*record.reasons, *(each.message for each in measured.load_changes if each.from_outside)]
+        return [*reasons, _how_to_retry(record)]
+    from_outside = [change.message for change in measured.load_changes if change.from_outside]
+    reasons += [doubts.LOAD_CHANGED.about(message=message) for message in from_outside]
     if not measured.run.operations:
-        reasons.append("no operation was recorded")
+        reasons.append(doubts.NO_OPERATIONS.about())
     elif not record.history_complete:
-        reasons.append("the history is not complete: the load did not finish, or it could not be fetched")
+        reasons.append(doubts.HISTORY_INCOMPLETE.about())
     for fault in record.faults:
         # An abort also ends the faults that were about to begin.
         if (fault.injected_at or not record.aborted) and not never_recovered(record, fault):
@@ -38,20 +40,29 @@ def invalidity_reasons(measured: Measurements, subject: Subject) -> list[str]:
         reasons += load_stood_still(measured)
     else:
         reasons += [*subject.load_shortfalls(), *_faults_never_started(measured)]
-    return [*dict.fromkeys(reasons), *subject.load_errors()]
+    # The operator and the history may both tell of a change of the load.
+    return list({reason.text: reason for reason in reasons}.values())
 
 
-def _faults_never_started(measured: Measurements) -> list[str]:
+def _seen_by_the_operator(measured: Measurements) -> list[Reason]:
+    reasons = []
+    for message in measured.record.reasons:
+        doubt = doubts.ABORTED if message == measured.record.aborted else doubts.INTERRUPTED
+        reasons.append(doubt.about(message=message))
+    return reasons
+
+
+def _faults_never_started(measured: Measurements) -> list[Reason]:
     record, spec = measured.record, measured.record.scenario_spec
     planned = len(spec.timeline) or bool(spec.nemesis)
     missing = planned - len(record.faults)
     if missing <= 0:
         return []
     if ended := load_end(measured.load_changes):
-        return [] if record.faults else [f"nothing was broken before {ended.message}"]
+        return [] if record.faults else [doubts.LOAD_ENDED_FIRST.about(end=ended.message)]
     if spec.timeline:
-        return [f"{missing} of the timeline's faults never started"]
-    return ["the nemesis started no fault"]
+        return [doubts.FAULTS_NOT_STARTED.about(count=missing)]
+    return [doubts.NEMESIS_IDLE.about()]
 
 
 def failed_to_start(record: RunRecord) -> bool:
@@ -59,38 +70,34 @@ def failed_to_start(record: RunRecord) -> bool:
     return bool(record.reasons) and _phase(record.phases, "Fault") is None
 
 
-def _how_to_retry(record: RunRecord) -> str:
+def _how_to_retry(record: RunRecord) -> Reason:
     timed_out = any("timeout of" in reason for reason in record.reasons)
     more_time = " (`--set timeout=10m` allows more time)" if timed_out else ""
-    return (
-        f"no fault was injected. To try again, repeat `faultlab run`{more_time}, "
-        f"or run `kubectl delete scenario {record.scenario} -n {record.namespace}` and apply it again"
-    )
+    return doubts.NOT_STARTED.about(more_time=more_time, scenario=record.scenario, namespace=record.namespace)
 
 
-def load_stood_still(measured: Measurements) -> list[str]:
+def load_stood_still(measured: Measurements) -> list[Reason]:
     """Returns a reason if the load's own process stood still: requests only seem to hang meanwhile."""
     record, operations = measured.record, measured.run.operations
     if not operations or record.load_started_at is None:
         return []
     ends = [history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"]
     judged = Window(operations[0].start + NS_PER_S, min(ends, default=operations[-1].start))
-    return [
-        f"the load itself stood still for {duration(each.lasted_ns)} at {seconds(each.time_ns)}, so its "
-        "timings cannot be trusted: close what else runs on this machine, or use fewer users"
-        for each in measured.load_changes
-        if each.lasted_ns >= NS_PER_S and judged.holds(each.time_ns)
-    ][:1]
+    for change in measured.load_changes:
+        if change.lasted_ns >= NS_PER_S and judged.holds(change.time_ns):
+            length, time = duration(change.lasted_ns), seconds(change.time_ns)
+            return [doubts.LOAD_STOOD_STILL.about(length=length, time=time)]
+    return []
 
 
-def warm_up_shortfalls(measured: Measurements) -> list[str]:
+def warm_up_shortfalls(measured: Measurements) -> list[Reason]:
     """Returns a reason if the load never warmed up, or stayed below the scenario's minimum rate."""
     record, operations = measured.record, measured.run.operations
     wanted = record.scenario_spec.warm_up
     minimum = wanted.minimum_operations_per_second
     phase = _phase(record.phases, "WarmUp")
     if phase is None or phase.ended_at is None or record.load_started_at is None:
-        return ["the load never warmed up"]
+        return [doubts.NO_WARM_UP.about()]
     if not minimum:
         return []
     end = history_ns(record, phase.ended_at)
@@ -104,21 +111,21 @@ def warm_up_shortfalls(measured: Measurements) -> list[str]:
     rate = done / window.seconds if window.end_ns > window.start_ns else 0.0
     if rate >= minimum:
         return []
-    return [f"only {rate:.0f} operations/s succeeded while warming up; at least {minimum:.0f} are needed"]
+    return [doubts.SLOW_WARM_UP.about(rate=rate, minimum=minimum)]
 
 
-def _unproven(fault: FaultRecord) -> list[str]:
+def _unproven(fault: FaultRecord) -> list[Reason]:
     because = f": {fault.message}" if fault.message else ""
     if fault.injected_at is None:
-        return [f"{fault.name} was never injected{because}"]
+        return [doubts.NOT_INJECTED.about(fault=fault.name, because=because)]
     if fault.observed_at is None:
-        return [f"{fault.name} was injected, and probes did not see it take effect{because}"]
+        return [doubts.NO_EFFECT.about(fault=fault.name, because=because)]
     if fault.healed_at is None or fault.heal_verified_at is None:
-        return [f"the heal of {fault.name} was not verified{because}"]
+        return [doubts.HEAL_UNVERIFIED.about(fault=fault.name, because=because)]
     return []
 
 
-def _touched_nothing(record: RunRecord, fault: FaultRecord) -> list[str]:
+def _touched_nothing(record: RunRecord, fault: FaultRecord) -> list[Reason]:
     """A nemesis draws links at random, idle ones too; an abort may end a fault before its first packet."""
     if fault.matched_traffic is not False or record.scenario_spec.nemesis or record.aborted:
         return []
@@ -127,10 +134,10 @@ def _touched_nothing(record: RunRecord, fault: FaultRecord) -> list[str]:
         advice = "its pods looked up none of its names while it lasted"
     elif fault.spec.get("ports"):
         advice = "`ports` are the pods' ports, so list a Service's targetPort as well as its port"
-    return [f"no packet of the system matched {fault.name}, so it tested nothing: {advice}"]
+    return [doubts.NO_PACKET_MATCHED.about(fault=fault.name, advice=advice)]
 
 
-def _wrong_container(record: RunRecord, fault: FaultRecord, operations: Sequence[Operation]) -> list[str]:
+def _wrong_container(record: RunRecord, fault: FaultRecord, operations: Sequence[Operation]) -> list[Reason]:
     """Names the members that went on serving while the container that the lab chose was down.
 
     The fault's own proof asks them too, but on a busy machine it can take a slow answer for none.
@@ -148,11 +155,14 @@ def _wrong_container(record: RunRecord, fault: FaultRecord, operations: Sequence
     for pod in sorted(fault.spared_containers.keys() & fault.onsets.keys()):
         down = Window(max(injected_ns, history_ns(record, fault.onsets[pod])), end_ns)
         if _served_throughout(operations, pod, down):
-            done = "killed" if fault.action == "kill" else "paused"
             reasons.append(
-                f"{fault.name} missed: {pod} went on answering while its container {fault.containers[pod]} "
-                f"was {done} (it also has {names(fault.spared_containers[pod])}): write `container` in the "
-                "fault to name the one to hit"
+                doubts.WRONG_CONTAINER.about(
+                    fault=fault.name,
+                    pod=pod,
+                    container=fault.containers[pod],
+                    done="killed" if fault.action == "kill" else "paused",
+                    others=names(fault.spared_containers[pod]),
+                )
             )
     return reasons
 

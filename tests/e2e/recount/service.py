@@ -4,6 +4,7 @@ import json
 import math
 import re
 from collections import Counter
+from functools import lru_cache
 from typing import NamedTuple
 
 from .files import Call, Fault, Run
@@ -44,6 +45,7 @@ def load_end(run: Run) -> int:
     return int(min([*ends, *(line["value"]["timeNs"] for line in stops)]))
 
 
+@lru_cache(maxsize=8)  # Most sentences of a run are about the same few periods.
 def requests_in(run: Run, start: int, end: int, cutoff: int, *, is_fault: bool) -> list[Seen]:
     failures, timeout = _spec(run)
     found = []

@@ -411,6 +411,8 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
     """Measured if the scenario expects a figure or the steady state."""
     lesson: Lesson | None = None
     """None in verdicts of earlier releases."""
+    doubts: tuple[str, ...] = ()
+    """The names of the doubts among the `reasons`, as docs/reference/doubts.md lists them."""
 
 
 class Headline(msgspec.Struct, frozen=True, rename="camel"):

@@ -24,6 +24,7 @@ from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import STEADY
+from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.errors import SpecError
 from faultlab_operator.runs.scenario_spec import ExpectEntry
@@ -36,11 +37,17 @@ class Findings:
     """What the checks of one run share, so that none of it is computed twice."""
 
     def __init__(
-        self, measured: Measurements, times: Mapping[str, Measure], checker: Checker, deadline: float
+        self,
+        measured: Measurements,
+        times: Mapping[str, Measure],
+        steady_state: SteadyState,
+        checker: Checker,
+        deadline: float,
     ) -> None:
-        """`times` has each of `MEASURES`. `deadline` is of `time.monotonic()`, for all checks together."""
+        """`times` and `steady_state` are the subject's. `deadline` is of `time.monotonic()`."""
         run = measured.run
-        self.measured, self.times, self.deadline = measured, times, deadline
+        self.measured, self.times, self.steady_state = measured, times, steady_state
+        self.deadline = deadline
         self.history = HistoryChecks(run.history, run.record.weak_reads, checker, deadline, measured.gap_ns)
         self.invariants = check_invariants(run.record, run.events, run.history, self.history.check_part)
         self.figures = FigureChecks(run)
@@ -91,7 +98,7 @@ def _own_check(name: str, _entry: ExpectEntry, findings: Findings) -> CheckRecor
 
 
 def _figure(entry: ExpectEntry, findings: Findings) -> CheckRecord:
-    steady_state = findings.measured.steady_state
+    steady_state = findings.steady_state
     return steady_state.check(entry) if steady_state.handles(entry) else findings.figures.check(entry)
 
 

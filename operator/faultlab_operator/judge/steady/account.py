@@ -18,6 +18,7 @@ from faultlab_operator.judge.steady.checks import UNHEALTHY, SteadyState, descri
 from faultlab_operator.judge.steady.evidence import MAX_ROWS, describe_problems
 from faultlab_operator.judge.steady.recovery import Recovery
 from faultlab_operator.judge.steady.requests import printable
+from faultlab_operator.judge.steady.service import ServiceState
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.story.faults import describe_fault, describe_restarts
 from faultlab_operator.judge.story.narrative import MAX_SENTENCES, Remark, Story, describe_existing
@@ -43,7 +44,7 @@ class _Chapter(NamedTuple):
 class ServiceAccount:
     """What there is to tell of one run, whatever it expected."""
 
-    def __init__(self, record: RunRecord, steady: SteadyState, events: Sequence[RunEvent]) -> None:
+    def __init__(self, record: RunRecord, steady: ServiceState, events: Sequence[RunEvent]) -> None:
         self._record, self._steady, self._events = record, steady, events
         self._tallies: dict[str, Tally] = {}
         for period in PERIODS if record.faults else PERIODS[:1]:

@@ -1,9 +1,11 @@
 """Finds faults that the load can have missed because its Service sends all of it to one pod. Pure."""
 
+from faultlab_operator.judge import doubts
+from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.runs.record import RunRecord
 
 
-def missed_by_affinity(record: RunRecord) -> list[str]:
+def missed_by_affinity(record: RunRecord) -> list[Reason]:
     """A reason for each fault that hit only some of the pods behind a Service with session affinity."""
     # A removed pod is no member at the end, but its workload still has one there.
     workloads = {record.workloads[member] for member in record.sticky if member in record.workloads}
@@ -13,8 +15,4 @@ def missed_by_affinity(record: RunRecord) -> list[str]:
         for fault in record.faults
         if 0 < len(behind.intersection(fault.pods or ())) < len(record.sticky)
     ]
-    return [
-        f"{fault.name} may have missed the load: the Service has sessionAffinity, so all requests go to the "
-        "same pod. Aim the fault at all of its pods, or turn the affinity off for the test"
-        for fault in partial
-    ]
+    return [doubts.SESSION_AFFINITY.about(fault=fault.name) for fault in partial]

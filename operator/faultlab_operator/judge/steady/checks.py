@@ -1,26 +1,24 @@
 """Checks expectations on the steady state, such as `{check: p99, during: fault, atMost: 500ms}`. Pure.
 
-A broken bound is held against the service only if nothing else explains it: not its health before the fault,
-not a busy machine, and not a load that had lost users.
+A broken bound is held against the system only if nothing else explains it, such as its health before the
+fault or a busy machine. These rules hold for any load. `service.py` adds those about a service's users.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import cached_property
-from typing import Final, Literal
+from typing import ClassVar, Final, Literal, Self
 
 from faultlab.contract.lesson import Damage
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord
-from faultlab.contract.users import TASK
-from faultlab_operator.common.formatting import counted, duration, names, seconds
+from faultlab_operator.common.formatting import counted, duration, names
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.figures.stated import Stated
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.replaced_pods import check_successors
-from faultlab_operator.judge.steady.affinity import missed_by_affinity
 from faultlab_operator.judge.steady.bounds import LATENCIES, Bounds, Finding, measure, too_few
 from faultlab_operator.judge.steady.catalog import FEWEST, PERIODS, RECOVERED, STEADY, check_of
 from faultlab_operator.judge.steady.evidence import MAX_ROWS, evidence_of
@@ -34,10 +32,7 @@ from faultlab_operator.judge.steady.recovery import (
     requests_after,
 )
 from faultlab_operator.judge.steady.requests import Requests, printable
-from faultlab_operator.judge.steady.shutdowns import missed_shutdown
-from faultlab_operator.judge.steady.stalls import abandoned_endpoints, idle_users, is_deserted
 from faultlab_operator.judge.steady.tally import Tally
-from faultlab_operator.judge.steady.users import Users
 from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import ExpectEntry
@@ -48,14 +43,15 @@ UNDISTURBED_PERCENTILE: Final = 25
 """On a busy machine the faster requests show what a service's latency would be."""
 IDLE_AFTER: Final = 0.05
 """The share of the users' time that may be idle once a service has recovered."""
-NEVER_SERVED: Final = 3
-"""An endpoint with so many failures and no success is broken; a single URL may just not exist."""
 _BEFORE: Final = ("before", "warmUp")
 _OF_SPEED: Final = (*LATENCIES, "throughput")
 
 
 class SteadyState:
     """Measures a run's periods, each once, and checks expectations against them."""
+
+    OF_USERS: ClassVar[bool] = False
+    """See `Bounds`."""
 
     def __init__(
         self,
@@ -68,18 +64,16 @@ class SteadyState:
         self._run, self._record = run, run.record
         self._changes, self._endpoint = changes, endpoint
         self._tallies: dict[str, Tally] = {}
-        self._of_endpoints = {endpoint: self}
+        self._of_endpoints: dict[str, Self] = {endpoint: self}
         self.timeline = Timeline(run, faults, changes)
         self.requests = Requests(run.operations, run.record.scenario_spec, endpoint)
         self.machines = Machines(run.record)
-        self.users = Users(run, self.timeline, changes)
 
     def handles(self, entry: ExpectEntry) -> bool:
         """A store's figures over `warmUp`, `settle` and `timeline.N` are left to `FigureChecks`."""
         name = check_of(entry)
         return name in STEADY and bool(
-            self._record.of_requests
-            or name in ("p99", "availability", RECOVERED)
+            name in ("p99", "availability", RECOVERED)
             or entry.anomaly
             or set(entry.periods).intersection(PERIODS)
         )
@@ -106,49 +100,7 @@ class SteadyState:
         if record.result == "pass" and self._record.aborted and during not in _BEFORE:
             message = f"the run was aborted; until then {record.message}"
             return CheckRecord(name, "unknown", record.operations, 0.0, message)
-        if record.result == "pass" and entry.anomaly and self.doubts:
-            # The absence of an expected anomaly would be a Fail, which a part of the load cannot prove.
-            return CheckRecord(name, "unknown", record.operations, 0.0, record.message)
         return record
-
-    @cached_property
-    def doubts(self) -> list[str]:
-        """Why a run on a service cannot pass, whatever its checks say."""
-        reasons = self.users.doubts()
-        if not (self._record.of_requests and self._record.faults):
-            return reasons
-        reasons += missed_by_affinity(self._record)
-        # The other pods may have served every request, and only more time would show whether it comes back.
-        for crash in self._record.crashes[:MAX_ROWS]:
-            reasons.append(
-                f"{crash.pod} was not running well at the end: its container {crash.container} had exited "
-                f"with code {crash.exit_code} and was not ready again. Read its log, or lengthen settle"
-            )
-        with suppress(Unmeasurable):
-            before, during = self.tally("before"), self.tally("fault")
-            sent, failures = before.sent + during.sent, before.failures + during.failures
-            never_served = [
-                endpoint
-                for endpoint in before.sent
-                if failures[endpoint] == sent[endpoint] >= NEVER_SERVED
-                and not endpoint.startswith(f"{TASK} ")
-            ]
-            if never_served:
-                what = f"no request for {names(never_served[:MAX_ROWS])} succeeded"
-                reasons.append(f"{self._already}: {what}, so the fault could not show there")
-            if self.users.left and is_deserted(during.period, self.requests, before):
-                reasons.append("users had left the load, and nobody sent a request for most of a fault")
-            elif self.users.were_dismissed(self.timeline.end_ns):
-                reasons += self._abandoned(before)
-        return reasons
-
-    def _abandoned(self, before: Tally) -> Iterator[str]:
-        """A shape that takes users away may take all who ask for an endpoint, and its trouble with them."""
-        for period in ("fault", "after") if self.users.judges_after else ("fault",):
-            with suppress(Unmeasurable):
-                if endpoints := abandoned_endpoints(self.tally(period), before):
-                    asked = f"nobody asked for {names(endpoints[:MAX_ROWS])} {in_words(period)}"
-                    yield f"the load's shape had taken users away, and {asked}"
 
     @cached_property
     def baseline(self) -> Baseline:
@@ -162,7 +114,7 @@ class SteadyState:
         changed = any(
             each.what in ("users", "rate") and each.time_ns > self.timeline.start_ns for each in self._changes
         )
-        return Baseline.of(before, constant_load=not (shaped or changed or self.users.dwindled))
+        return Baseline.of(before, constant_load=not (shaped or changed or self._load_dwindled))
 
     @cached_property
     def recoveries(self) -> list[Recovery]:
@@ -173,14 +125,18 @@ class SteadyState:
 
     @property
     def _already(self) -> str:
-        if self.users.broken():
-            return "requests failed before the fault too"
+        """The words for a system that failed requests before the fault."""
         return "the service was already unhealthy before the fault"
 
-    def _of_endpoint(self, endpoint: str) -> "SteadyState":
+    @property
+    def _load_dwindled(self) -> bool:
+        """Whether the load lost users that nobody took away. A store's clients never end."""
+        return False
+
+    def _of_endpoint(self, endpoint: str) -> Self:
         """Raises Unmeasurable if nobody asked for it, as when its name is misspelt."""
         if endpoint not in self._of_endpoints:
-            state = SteadyState(self._run, self.timeline.faults, self._changes, endpoint)
+            state = type(self)(self._run, self.timeline.faults, self._changes, endpoint)
             if self._run.operations and not state.requests.exist():
                 asked = [name for name, _ in self.tally("before").sent.most_common(MAX_ROWS)]
                 others = f"; the load asked for {names(asked)}" if asked else ""
@@ -190,15 +146,9 @@ class SteadyState:
 
     def _bounded(self, name: str, entry: ExpectEntry) -> CheckRecord:
         during = entry.during or ""
-        tally, bounds = self.tally(during), self._bounds(entry)
-        found = bounds.compare(tally, during)
-        if found.result == "pass" and self._record.of_requests:
-            tally, found = self._worst_fault(tally, bounds) or (tally, found)
-        if found.result == "pass" and (
-            doubt := self._disturbed_baseline(entry)
-            or self._idle(tally.period, bounds.tolerated)
-            or missed_shutdown(self._record, self.requests, tally.period)
-        ):
+        whole, bounds = self.tally(during), self._bounds(entry)
+        tally, found = self._compare(whole, bounds, during)
+        if found.result == "pass" and (doubt := self._why_unproven(entry, bounds, tally.period)):
             return CheckRecord(name, "unknown", tally.total, 0.0, f"{found.message}; but {doubt}")
         if found.result != "fail":
             record = CheckRecord(name, found.result, tally.total, 0.0, found.message)
@@ -229,38 +179,21 @@ class SteadyState:
         )
         return stated.added_to(record, onsets_ns, but)
 
-    def _worst_fault(self, whole: Tally, bounds: Bounds) -> tuple[Tally, Finding] | None:
-        """The first of several faults that breaks the bound by itself: mild ones must not make up for it."""
-        period = whole.period
-        for window in period.windows if len(period.windows) > 1 else ():
-            part = period._replace(windows=(window,))
-            tally = Tally(part, self.requests.of(part))
-            if (found := bounds.compare(tally, "fault")).result == "fail":
-                when = f"from {seconds(window.start_ns)} to {seconds(window.end_ns)}"
-                return tally, found._replace(message=f"{when}, {found.message}")
-        return None
+    def _compare(self, tally: Tally, bounds: Bounds, during: str) -> tuple[Tally, Finding]:
+        """Returns the requests that decide a bound, and how they compare with it."""
+        return tally, bounds.compare(tally, during)
 
-    def _idle(self, period: Period, tolerated: float | None) -> str:
-        """A clause about users whose missing requests might have broken a bound; empty if they are few."""
-        # One endpoint's users are idle whenever they ask for others.
-        if tolerated is None or not self._record.of_requests or self._endpoint:
-            return ""
-        with suppress(Unmeasurable):
-            idle = idle_users(period, self.requests, self.tally("before"), self.users.left)
-            if idle.share > tolerated:
-                return (
-                    f"{idle.describe('sent nothing for most of that time')}, unlike before: they back off, "
-                    "or wait for something that Locust does not record, such as a streamed body or a retry"
-                )
+    def _why_unproven(self, entry: ExpectEntry, _bounds: Bounds, _period: Period) -> str:
+        """Returns why a bound that was kept proves nothing; empty if it does."""
+        return self._disturbed_baseline(entry)
+
+    def _idle(self, _period: Period, _tolerated: float | None) -> str:
+        """Returns a clause about users who sent too little. `client_coverage.py` does this for a store."""
         return ""
 
     def _excuse(self, entry: ExpectEntry, bounds: Bounds, period: Period) -> str:
         """What else than the service may have broken a bound by slowness; empty if nothing."""
         figure, during, machines = check_of(entry), entry.during or "", self.machines
-        if figure == "throughput" and self.users.dwindled:
-            return "users of the load had ended, and sent nothing more"
-        if figure == "throughput" and self.users.were_dismissed(period.windows[-1].end_ns):
-            return "the load's shape had taken users away"
         if not machines.busy_ns(period.windows):
             return ""
         if figure not in _OF_SPEED:
@@ -321,7 +254,7 @@ class SteadyState:
         unit, before = self._unit(check_of(entry), entry.relative_to), None
         with suppress(Unmeasurable):
             before = self.tally("before")
-        return Bounds(entry, unit, self.requests, before, of_users=self._record.of_requests)
+        return Bounds(entry, unit, self.requests, before, of_users=self.OF_USERS)
 
     def _unit(self, figure: str, baseline: str | None) -> float:
         """What the bounds are multiples of."""

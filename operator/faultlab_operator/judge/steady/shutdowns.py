@@ -27,7 +27,7 @@ def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> st
     """A clause about a pod that was removed in the period unnoticed; empty if there is none."""
     replacements = [
         fault.replacement
-        for fault in (record.faults if record.of_requests and period.is_fault else ())
+        for fault in (record.faults if period.is_fault else ())
         if fault.replacement is not None
         and fault.onset is not None
         and any(window.holds(history_ns(record, fault.onset)) for window in period.windows)

@@ -4,9 +4,12 @@ One that has crashed or is stuck rules out a Pass if the scenario expects recove
 a kubelet's back-off or a slow start must not decide a verdict.
 """
 
+from collections.abc import Sequence
 from typing import Final
 
 from faultlab_operator.common.pod_problems import Unready
+from faultlab_operator.judge import doubts
+from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.steady.catalog import claims_recovery
 from faultlab_operator.judge.steady.evidence import MAX_ROWS
 from faultlab_operator.runs.record import RunRecord
@@ -21,22 +24,17 @@ _WHAT: Final = {
 }
 
 
-def unready_doubts(record: RunRecord) -> list[str]:
-    """Why the run cannot pass."""
-    deciding = [each for each in _unreported(record) if _rules_out_a_pass(record, each)]
-    return [f"{_describe(each)}. Read its log, or lengthen settle" for each in deciding[:MAX_ROWS]]
+def unready_doubts(record: RunRecord, unready: Sequence[Unready]) -> list[Reason]:
+    """Returns a reason for each of these containers that rules out a Pass."""
+    deciding = [each for each in unready if _rules_out_a_pass(record, each)]
+    return [doubts.POD_UNREADY.about(state=_describe(each)) for each in deciding[:MAX_ROWS]]
 
 
-def unready_notes(record: RunRecord) -> list[str]:
-    """Sentences about those that leave the verdict as it is, the broken ones first."""
-    others = [each for each in _unreported(record) if not _rules_out_a_pass(record, each)]
+def unready_notes(record: RunRecord, unready: Sequence[Unready]) -> list[str]:
+    """Returns sentences about those that leave the verdict as it is, the broken ones first."""
+    others = [each for each in unready if not _rules_out_a_pass(record, each)]
     others.sort(key=lambda each: not _is_broken(each))
     return [f"The pod {_describe(each)}." for each in others[:MOST_NOTES]]
-
-
-def _unreported(record: RunRecord) -> list[Unready]:
-    """Leaves out a service's crashes, which `SteadyState.doubts` has whatever the scenario expects."""
-    return [each for each in record.unready if not (record.of_requests and each.state == "crashed")]
 
 
 def _is_broken(container: Unready) -> bool:

@@ -12,6 +12,8 @@ from faultlab.contract.users import ENDING_LIMIT_S, USERS, Raised, UsersReport, 
 from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
 from faultlab_operator.common.formatting import counted, seconds, times
+from faultlab_operator.judge import doubts
+from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import RECOVERED, check_of
 from faultlab_operator.judge.steady.evidence import MAX_ROWS
@@ -19,19 +21,16 @@ from faultlab_operator.judge.steady.periods import Timeline
 from faultlab_operator.judge.steady.requests import printable
 from faultlab_operator.judge.windows import history_ns, load_end
 
-ALREADY_BROKEN: Final = "the load was already broken before any fault"
-AT_END: Final = "when the load ended, the Locust file reported"
-LACKS_FILES: Final = "the load ran without files that it asked for"
 MOST_TOLD: Final = 3
 """Exceptions in the reasons and in the story; the table and verdict.json have more."""
 
 
 class Users:
-    """Histories of stores and of earlier releases have no report, and nothing is found in them."""
+    """What a service's load reported about its users. Histories of earlier releases have no such report."""
 
     def __init__(self, run: RecordedRun, timeline: Timeline, changes: Sequence[LoadChange]) -> None:
         self._record, self._timeline, self._changes = run.record, timeline, changes
-        self._report = _report_in(run) if run.record.of_requests else UsersReport()
+        self._report = _report_in(run)
         self.exceptions = _by_line(self._report.exceptions)
 
     @property
@@ -60,14 +59,13 @@ class Users:
         """Whether a shape had taken users away by then."""
         return any((each.first_dismissed_ns or until_ns) < until_ns for each in self._report.classes)
 
-    def broken(self) -> list[str]:
+    def broken(self) -> list[Reason]:
         """Why the run does not count, whatever the service did: the file lacks data or fails by itself."""
-        lacks = [f"{LACKS_FILES}: {describe_miss(each)}" for each in self._report.misses]
+        reasons = [doubts.MISSING_FILES.about(miss=describe_miss(each)) for each in self._report.misses]
         broken = [each for each in self._report.exceptions if self._breaks_load(each)]
-        fails = [f"{ALREADY_BROKEN}: {self._describe(each)}" for each in _by_line(broken)[:MOST_TOLD]]
-        return [*lacks, *fails]
+        return reasons + [doubts.LOAD_BROKEN.about(exception=each) for each in self._most_frequent(broken)]
 
-    def doubts(self) -> list[str]:
+    def doubts(self) -> list[Reason]:
         """Why the run cannot pass. A bound that its requests broke is broken all the same."""
         suspects = []
         for each in self._report.exceptions:
@@ -75,11 +73,9 @@ class Users:
             always = each.after != "failure" and self._never_ends(each)
             if (each.deaths or always) and not self._breaks_load(each):
                 suspects.append(each)
-        reasons = [
-            f"part of the load did not run: {self._describe(each)}" for each in _by_line(suspects)[:MOST_TOLD]
-        ]
-        reasons += [*self._classes_without_users(), *self._gone_classes(), *self._early_end()]
-        return [*self._reported_at_end(), *reasons]
+        reasons = list(self._reported_at_end())
+        reasons += [doubts.TASKS_NOT_RUN.about(exception=each) for each in self._most_frequent(suspects)]
+        return [*reasons, *self._classes_without_users(), *self._gone_classes(), *self._early_end()]
 
     def sentences(self) -> list[str]:
         """For the story. The lab's own users raise nothing, so only a user's file is told of."""
@@ -119,6 +115,10 @@ class Users:
     def _never_ends(self, raised: Raised) -> bool:
         return bool(raised.task) and raised.task not in self._report.completed_tasks
 
+    def _most_frequent(self, exceptions: Sequence[Raised]) -> list[str]:
+        """Describes the few that were raised most often."""
+        return [self._describe(each) for each in _by_line(exceptions)[:MOST_TOLD]]
+
     def _describe(self, raised: ExceptionRecord) -> str:
         what = describe_exception(raised.type, raised.file, raised.line, raised.message)
         counts = self.counts
@@ -126,42 +126,34 @@ class Users:
             return f"{raised.deaths:,} of {counted(counts.started, 'user')} died of {what}"
         return f"{what} ({times(raised.count)})"
 
-    def _reported_at_end(self) -> Iterator[str]:
+    def _reported_at_end(self) -> Iterator[Reason]:
         """A file that checks the service's data does so when the load ends, outside every period."""
         report = self._report
         for requests in report.failed_at_end[:MOST_TOLD]:
             what = f"{printable(requests.endpoint)} failed {times(requests.count)}"
-            yield f"{AT_END} that {what} ({printable(requests.error)})"
-        for raised in _by_line([each for each in report.exceptions if each.at_end])[:MOST_TOLD]:
-            yield f"{AT_END} an exception: {self._describe(raised)}"
+            yield doubts.REPORTED_AT_END.about(what=f"that {what} ({printable(requests.error)})")
+        for raised in self._most_frequent([each for each in report.exceptions if each.at_end]):
+            yield doubts.REPORTED_AT_END.about(what=f"an exception: {raised}")
         if report.exit_code:
-            yield f"{AT_END} the exit code {report.exit_code}"
+            yield doubts.REPORTED_AT_END.about(what=f"the exit code {report.exit_code}")
         if report.unfinished:
-            yield (
-                f"a listener of the Locust file still ran {ENDING_LIMIT_S} s after the load had ended, so "
-                "what it found is not known"
-            )
+            yield doubts.LISTENER_UNFINISHED.about(limit_s=ENDING_LIMIT_S)
 
-    def _classes_without_users(self) -> Iterator[str]:
+    def _classes_without_users(self) -> Iterator[Reason]:
         ran = {each.name for each in self._report.classes}
         missing = {name: users for name, users in self._report.needed_users.items() if name not in ran}
         if ran and missing:
             # The one that needs most comes first: enough users for it are enough for all.
             for name in sorted(missing, key=lambda name: -missing[name])[:MOST_TOLD]:
-                yield (
-                    f"part of the load did not run: the class {printable(name)} got no user; it needs a load "
-                    f"of at least {counted(missing[name], 'user')}"
-                )
+                users = counted(missing[name], "user")
+                yield doubts.CLASS_WITHOUT_USERS.about(name=printable(name), users=users)
 
-    def _gone_classes(self) -> Iterator[str]:
+    def _gone_classes(self) -> Iterator[Reason]:
         """`StopUser` is no error, but somebody has to go on asking for what these users asked for."""
         for each in self._report.classes:
             end_ns = each.last_end_ns or 0
             if each.stopped and not each.running and self._timeline.onset_ns <= end_ns < self._judged_until():
-                yield (
-                    f"the last user of the class {printable(each.name)} stopped at {seconds(end_ns)}, so "
-                    "nobody went on asking for what these users had asked for"
-                )
+                yield doubts.CLASS_STOPPED.about(name=printable(each.name), time=seconds(end_ns))
 
     @property
     def judges_after(self) -> bool:
@@ -176,17 +168,18 @@ class Users:
             return self._timeline.end_ns
         return max((fault.window.end_ns for fault in self._timeline.faults), default=0)
 
-    def _early_end(self) -> Iterator[str]:
+    def _early_end(self) -> Iterator[Reason]:
         """The scenario's own `stop` may end a load under a fault, to find where the service breaks."""
         record = self._record
         ended = load_end(self._changes)
-        if ended is None or not record.of_requests or not (record.faults or record.scenario_spec.changes):
+        if ended is None or not (record.faults or record.scenario_spec.changes):
             return
         if ended.by == "plan" and record.scenario_spec.load.stop:
             return
         for phase in record.phases:
             if phase.name == "Heal" and ended.time_ns < history_ns(record, phase.started_at):
-                yield f"the {'faults' if record.faults else 'changes'} were not over when {ended.message}"
+                planned = "faults" if record.faults else "changes"
+                yield doubts.LOAD_ENDED_EARLY.about(planned=planned, end=ended.message)
 
 
 def _report_in(run: RecordedRun) -> UsersReport:

@@ -5,7 +5,10 @@ from typing import NamedTuple, Protocol
 
 from faultlab.contract.lesson import Figure
 from faultlab.contract.run import ServiceRecord, TableRecord
+from faultlab_operator.common.pod_problems import Unready
 from faultlab_operator.judge.availability import Measure
+from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.story.narrative import Story
 from faultlab_operator.systems.contract import ReportSection
 
@@ -25,23 +28,25 @@ class Description(NamedTuple):
 
 
 class Subject(Protocol):
-    """One is made for each run, from its `Measurements`. Each reason is a clause for the verdict."""
+    """One is made for each run, from its `Measurements`. It adds its own measurements, doubts and words."""
 
     @property
     def times(self) -> Mapping[str, Measure]:
         """Each of `MEASURES` by its name, or why this run has none."""
 
-    def load_shortfalls(self) -> list[str]:
-        """Returns why the load proves too little, so that the run does not count.
+    @property
+    def steady_state(self) -> SteadyState:
+        """Measures the periods of the run, and checks bounds on errors, latency and recovery."""
 
-        It is asked only about a run that started and was not aborted.
-        """
+    @property
+    def unready(self) -> Sequence[Unready]:
+        """The containers that were not ready at the end, and that `doubts` does not cover."""
 
-    def load_errors(self) -> list[str]:
-        """Returns what the load's own code did wrong, so that the run does not count."""
+    def load_shortfalls(self) -> list[Reason]:
+        """Returns why the load proves too little. Only asked if the run started and was not aborted."""
 
-    def doubts(self) -> list[str]:
-        """Returns why the run cannot pass, although it counts. A Fail stands in spite of them."""
+    def doubts(self) -> list[Reason]:
+        """Returns all its other doubts."""
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         """Tells what happened. `sections` are what the systems and the checks have to say."""

@@ -2,8 +2,10 @@
 
 from collections.abc import Sequence
 
+from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import not_measurable
+from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.story.narrative import narrate
 from faultlab_operator.judge.subjects.contract import Description
 from faultlab_operator.systems.contract import ReportSection
@@ -15,14 +17,13 @@ class OwnClients:
     def __init__(self, measured: Measurements) -> None:
         self._measured = measured
         self.times = not_measurable("this run had no load whose writes could be measured")
+        self.steady_state = SteadyState(measured.run, measured.faults, measured.load_changes)
+        self.unready = measured.record.unready
 
-    def load_shortfalls(self) -> list[str]:
+    def load_shortfalls(self) -> list[Reason]:
         return []
 
-    def load_errors(self) -> list[str]:
-        return []
-
-    def doubts(self) -> list[str]:
+    def doubts(self) -> list[Reason]:
         return []
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:

@@ -2,10 +2,12 @@
 
 from collections.abc import Sequence
 
+from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.lesson.figures import of_service
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import not_measurable
 from faultlab_operator.judge.steady.account import ServiceAccount
+from faultlab_operator.judge.steady.service import ServiceState
 from faultlab_operator.judge.subjects.contract import Description
 from faultlab_operator.judge.validity import load_stood_still, warm_up_shortfalls
 from faultlab_operator.systems.contract import ReportSection
@@ -17,21 +19,21 @@ class Service:
     def __init__(self, measured: Measurements) -> None:
         self._measured = measured
         self.times = not_measurable("this run's load sent requests, not writes to a store")
+        self.steady_state = ServiceState(measured.run, measured.faults, measured.load_changes)
+        # A service's crashes are a doubt whatever the scenario expects.
+        self.unready = [each for each in measured.record.unready if each.state != "crashed"]
 
-    def load_shortfalls(self) -> list[str]:
+    def load_shortfalls(self) -> list[Reason]:
         """Whether there were enough requests depends on the bound, so each check decides that itself."""
         return [*warm_up_shortfalls(self._measured), *load_stood_still(self._measured)]
 
-    def load_errors(self) -> list[str]:
-        return self._measured.steady_state.users.broken()
-
-    def doubts(self) -> list[str]:
-        return self._measured.steady_state.doubts
+    def doubts(self) -> list[Reason]:
+        return [*self.steady_state.users.broken(), *self.steady_state.doubts]
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         del sections  # A service's story is about its requests alone.
         measured = self._measured
-        account = ServiceAccount(measured.record, measured.steady_state, measured.run.events)
+        account = ServiceAccount(measured.record, self.steady_state, measured.run.events)
         service = account.figures()
         return Description(
             account.story(), figures=tuple(of_service(service)), tables=account.tables(), service=service

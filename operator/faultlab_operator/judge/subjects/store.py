@@ -7,11 +7,13 @@ from faultlab.contract.load import LoadConfig
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window, invoked_within, too_little_load
 from faultlab_operator.judge.client_coverage import CoverageWindow, uncovered_sides
+from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.lesson.figures import of_store
 from faultlab_operator.judge.load_calibration import calibration_notes, too_slow
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import Measured, take_all
 from faultlab_operator.judge.served_ratio import share_served
+from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.story.narrative import narrate
 from faultlab_operator.judge.subjects.contract import Description
 from faultlab_operator.judge.validity import warm_up_shortfalls
@@ -34,8 +36,10 @@ class Store:
         has_leaders = bool(measured.elections.events)
         writes = Measured(measured.record, measured.lasting, has_leaders, measured.own_failover)
         self.times = take_all(writes, measured.faults, measured.baseline)
+        self.steady_state = SteadyState(measured.run, measured.faults, measured.load_changes)
+        self.unready = measured.record.unready
 
-    def load_shortfalls(self) -> list[str]:
+    def load_shortfalls(self) -> list[Reason]:
         """The load may have been too slow, too light, or not at every side of a cut."""
         measured, record = self._measured, self._record
         faults = self._faults_under_load()
@@ -50,10 +54,7 @@ class Store:
             reasons += self._sides_without_clients(faults, baseline)
         return reasons
 
-    def load_errors(self) -> list[str]:
-        return []
-
-    def doubts(self) -> list[str]:
+    def doubts(self) -> list[Reason]:
         return []
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
@@ -85,14 +86,14 @@ class Store:
             if fault.window.start_ns < ended.time_ns
         ]
 
-    def _too_few_operations(self, fault: FaultWindow) -> list[str]:
+    def _too_few_operations(self, fault: FaultWindow) -> list[Reason]:
         record, window = self._record, fault.window
         if any(each.replacement for each in record.faults if each.name == fault.name):
             window = Window(window.start_ns, max(window.end_ns, window.start_ns + REPLACEMENT_NS))
         needed = record.load_profile.min_operations_per_fault
         return too_little_load(self._operations, window, _sides(record, fault), fault.name, needed)
 
-    def _sides_without_clients(self, faults: Sequence[FaultWindow], baseline: Window) -> list[str]:
+    def _sides_without_clients(self, faults: Sequence[FaultWindow], baseline: Window) -> list[Reason]:
         """Watches each fault with the sides of its cut, then the heal and the settling with all sides."""
         record, changes = self._record, self._measured.load_changes
         gathered = self._clients_gather(baseline)

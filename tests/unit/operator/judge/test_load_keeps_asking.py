@@ -35,7 +35,7 @@ from tests.unit.operator.judge.test_steady_state import (
 
 ERRORS = '{check: errorRate, during: fault, atMost: "0.05"}'
 RELATIVE_P99 = '{check: p99, during: fault, relativeTo: before, atMost: "5"}'
-FAST = {"wait_ms": 20, "habits": {0: "GET /products"}}
+FAST = {"wait_ms": 40, "habits": {0: "GET /products"}}
 """One of ten users asks for an endpoint of its own, and the others make thousands of requests."""
 
 

@@ -76,7 +76,7 @@ def test_a_late_period_reads_only_the_seconds_that_reach_into_it() -> None:
 
 
 def test_the_bound_on_idle_time_hides_no_silence(monkeypatch: pytest.MonkeyPatch) -> None:
-    def reasons(seed: int) -> list[str]:
+    def reasons(seed: int) -> list[object]:
         rng = Random(seed)
         parts = [CoverageWindow(str(n), random_window(rng), (frozenset("a"),)) for n in range(10)]
         return uncovered_sides(random_operations(rng), parts, Window(0, 5 * S), 50 * MS)

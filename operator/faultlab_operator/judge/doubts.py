@@ -1,0 +1,306 @@
+"""Declares the doubts: the reasons, other than an undecided check, why a run cannot pass.
+
+A doubt is declared here once, with its words. The code that finds one returns `DOUBT.about(...)`, and
+`make generate` lists them all in the reference.
+"""
+
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+
+@dataclass(frozen=True, kw_only=True)
+class Doubt:
+    name: str
+    """As the field `doubts` of verdict.json has it."""
+    condition: str
+    """When a run has this doubt."""
+    words: str
+    """A clause for the verdict, with a `{place}` for each fact, and perhaps one for the `{remedy}`."""
+    remedy: str
+    """What the user can change."""
+    invalidates: bool
+    """True if the run does not count, so that only proof of a safety violation fails it. Otherwise the
+    doubt rules out a Pass, and any unmet expectation is still a Fail."""
+
+    def about(self, **facts: object) -> "Reason":
+        """Returns this doubt as one run has it. `facts` fill the places in the words."""
+        return Reason(self, self.words.format(remedy=self.remedy, **facts))
+
+
+class Reason(NamedTuple):
+    """A doubt that was found in a run."""
+
+    doubt: Doubt
+    text: str
+
+
+# The run as a whole.
+
+INTERRUPTED: Final = Doubt(
+    name="interrupted",
+    condition="The operator could not carry out the run as planned, or the run's files were cut short.",
+    words="{message}",
+    remedy="remove the cause that the verdict names, and run it again",
+    invalidates=True,
+)
+NOT_STARTED: Final = Doubt(
+    name="notStarted",
+    condition="The run ended before its timeline began.",
+    words="no fault was injected. To try again, {remedy}{more_time}, "
+    "or run `kubectl delete scenario {scenario} -n {namespace}` and apply it again",
+    remedy="repeat `faultlab run`",
+    invalidates=True,
+)
+ABORTED: Final = Doubt(
+    name="aborted",
+    condition="`abortWhen` ended the run. If that is the only doubt, a bound that was broken is a Fail.",
+    words="{message}",
+    remedy="use a milder fault, or allow more in `abortWhen`",
+    invalidates=True,
+)
+NO_OPERATIONS: Final = Doubt(
+    name="noOperations",
+    condition="The history is empty.",
+    words="no operation was recorded",
+    remedy="read the log of the load's pod",
+    invalidates=True,
+)
+HISTORY_INCOMPLETE: Final = Doubt(
+    name="historyIncomplete",
+    condition="The history lacks its end.",
+    words="the history is not complete: the load did not finish, or it could not be fetched",
+    remedy="read the log of the load's pod, and run it again",
+    invalidates=True,
+)
+
+# Did the fault hit what serves?
+
+FAULTS_NOT_STARTED: Final = Doubt(
+    name="faultsNotStarted",
+    condition="A fault of the timeline never began.",
+    words="{count} of the timeline's faults never started",
+    remedy="allow more time with `timeout`",
+    invalidates=True,
+)
+NEMESIS_IDLE: Final = Doubt(
+    name="nemesisIdle",
+    condition="The nemesis drew no fault that it could inject.",
+    words="the nemesis started no fault",
+    remedy="give the nemesis more time, or other kinds of fault",
+    invalidates=True,
+)
+NOT_INJECTED: Final = Doubt(
+    name="notInjected",
+    condition="A fault was refused, or could not be injected.",
+    words="{fault} was never injected{because}",
+    remedy="correct what the verdict names; `faultlab doctor` says what this machine can do",
+    invalidates=True,
+)
+NO_EFFECT: Final = Doubt(
+    name="noEffect",
+    condition="No probe measured the effect of a fault.",
+    words="{fault} was injected, and probes did not see it take effect{because}",
+    remedy="let the fault last longer",
+    invalidates=True,
+)
+HEAL_UNVERIFIED: Final = Doubt(
+    name="healUnverified",
+    condition="No probe measured that a fault was gone.",
+    words="the heal of {fault} was not verified{because}",
+    remedy="check that the fault's pods came back",
+    invalidates=True,
+)
+NO_PACKET_MATCHED: Final = Doubt(
+    name="noPacketMatched",
+    condition="A network fault of the timeline matched none of the system's packets.",
+    words="no packet of the system matched {fault}, so it tested nothing: {advice}",
+    remedy="choose links, ports or names that the load's requests use",
+    invalidates=True,
+)
+WRONG_CONTAINER: Final = Doubt(
+    name="wrongContainer",
+    condition="A pod went on answering while the container that the lab chose was paused or dead.",
+    words="{fault} missed: {pod} went on answering while its container {container} was {done} "
+    "(it also has {others}): {remedy}",
+    remedy="write `container` in the fault to name the one to hit",
+    invalidates=True,
+)
+SESSION_AFFINITY: Final = Doubt(
+    name="sessionAffinity",
+    condition="A fault hit only some of the pods behind a Service with `sessionAffinity`.",
+    words="{fault} may have missed the load: the Service has sessionAffinity, so all requests go to the "
+    "same pod. {remedy}",
+    remedy="Aim the fault at all of its pods, or turn the affinity off for the test",
+    invalidates=False,
+)
+
+# Did the load go on asking?
+
+LOAD_CHANGED: Final = Doubt(
+    name="loadChanged",
+    condition="Somebody changed, stopped or reset the load from outside the scenario.",
+    words="{message}",
+    remedy="leave the load alone during a run, or plan the change in `changes`",
+    invalidates=True,
+)
+LOAD_ENDED_FIRST: Final = Doubt(
+    name="loadEndedFirst",
+    condition="The load ended before the first fault.",
+    words="nothing was broken before {end}",
+    remedy="let the load last longer, or begin the fault earlier",
+    invalidates=True,
+)
+LOAD_STOOD_STILL: Final = Doubt(
+    name="loadStoodStill",
+    condition="The load's own process did not run for a second or more, on a service or in an aborted run.",
+    words="the load itself stood still for {length} at {time}, so its timings cannot be trusted: {remedy}",
+    remedy="close what else runs on this machine, or use fewer users",
+    invalidates=True,
+)
+NO_WARM_UP: Final = Doubt(
+    name="noWarmUp",
+    condition="The warm-up never ended.",
+    words="the load never warmed up",
+    remedy="read the log of the load's pod",
+    invalidates=True,
+)
+SLOW_WARM_UP: Final = Doubt(
+    name="slowWarmUp",
+    condition="The load stayed below `warmUp.minimumOperationsPerSecond`.",
+    words="only {rate:.0f} operations/s succeeded while warming up; at least {minimum:.0f} are needed",
+    remedy="use more load or a longer warm-up",
+    invalidates=True,
+)
+MACHINE_TOO_SLOW: Final = Doubt(
+    name="machineTooSlow",
+    condition="At a constant rate, a store's answers were late even before any fault.",
+    words="this machine was too slow to prove anything: before any fault half of the answers took longer "
+    "than {late_ms:.0f} ms; {remedy}",
+    remedy="use a lower arrival.operationsPerSecond, or close what else runs on it",
+    invalidates=True,
+)
+TOO_FEW_OPERATIONS: Final = Doubt(
+    name="tooFewOperations",
+    condition="A store got too few operations during a fault; usually 500 are needed.",
+    words="only {count} operations were invoked during {fault}; "
+    "at least {minimum} are needed to say anything",
+    remedy="use more load or a longer fault",
+    invalidates=True,
+)
+SIDE_WITHOUT_LOAD: Final = Doubt(
+    name="sideWithoutLoad",
+    condition="No operation went to one side of a store's partition.",
+    words="no operation was invoked during {fault} on the side of {side}",
+    remedy="use at least as many users as the store has members",
+    invalidates=True,
+)
+CLIENTS_IDLE: Final = Doubt(
+    name="clientsIdle",
+    condition="A store's clients, or those on one side of a partition, were idle for a quarter of a fault, "
+    "the heal or the settling.",
+    words="no client was active{where} for {idle_s:.1f} of the {length_s:.1f} s of {part}, "
+    "from {start_s:.1f} s on",
+    remedy="use more users, or close what else runs on this machine",
+    invalidates=True,
+)
+MISSING_FILES: Final = Doubt(
+    name="missingFiles",
+    condition="The Locust file asked for a file of its project that was not sent.",
+    words="the load ran without files that it asked for: {miss}",
+    remedy="add the `--include` that the verdict names",
+    invalidates=True,
+)
+LOAD_BROKEN: Final = Doubt(
+    name="loadBroken",
+    condition="Before the first fault, a user died, or the Locust file raised an exception that no answer "
+    "of the service led to.",
+    words="the load was already broken before any fault: {exception}",
+    remedy="repair the line that the verdict names",
+    invalidates=True,
+)
+TASKS_NOT_RUN: Final = Doubt(
+    name="tasksNotRun",
+    condition="Users died of an exception, or a task raised one every time.",
+    words="part of the load did not run: {exception}",
+    remedy="let the Locust file handle a failed request at that line",
+    invalidates=False,
+)
+CLASS_WITHOUT_USERS: Final = Doubt(
+    name="classWithoutUsers",
+    condition="The load had too few users to give one to each class of the Locust file.",
+    words="part of the load did not run: the class {name} got no user; it needs a load of at least {users}",
+    remedy="use more users",
+    invalidates=False,
+)
+CLASS_STOPPED: Final = Doubt(
+    name="classStopped",
+    condition="The last user of a class raised `StopUser` in the time that is judged.",
+    words="the last user of the class {name} stopped at {time}, so nobody went on asking for what these "
+    "users had asked for",
+    remedy="let these users go on until the load ends",
+    invalidates=False,
+)
+LOAD_ENDED_EARLY: Final = Doubt(
+    name="loadEndedEarly",
+    condition="A service's load ended before the faults did, and not by the scenario's `stop`.",
+    words="the {planned} were not over when {end}",
+    remedy="let the load, or its shape, last longer",
+    invalidates=False,
+)
+USERS_LEFT: Final = Doubt(
+    name="usersLeft",
+    condition="Users had stopped or been taken away, and a fault met hardly any request.",
+    words="users had left the load, and nobody sent a request for most of a fault",
+    remedy="keep users running until the load ends",
+    invalidates=False,
+)
+ENDPOINTS_ABANDONED: Final = Doubt(
+    name="endpointsAbandoned",
+    condition="The load's shape took away all users who asked for an endpoint.",
+    words="the load's shape had taken users away, and nobody asked for {endpoints} {when}",
+    remedy="keep some users of each class until the load ends",
+    invalidates=False,
+)
+
+# Could the checks have seen the damage?
+
+NEVER_SERVED: Final = Doubt(
+    name="neverServed",
+    condition="Every request for an endpoint failed, before the fault as well as during it.",
+    words="{already}: no request for {endpoints} succeeded, so the fault could not show there",
+    remedy="repair the endpoint, or the request for it",
+    invalidates=False,
+)
+REPORTED_AT_END: Final = Doubt(
+    name="reportedAtEnd",
+    condition="When the load ended, the Locust file reported a failure, an exception or an exit code.",
+    words="when the load ended, the Locust file reported {what}",
+    remedy="read what it found: it may be damage that no bound covers",
+    invalidates=False,
+)
+LISTENER_UNFINISHED: Final = Doubt(
+    name="listenerUnfinished",
+    condition="A listener of the Locust file for the load's end did not finish in time.",
+    words="a listener of the Locust file still ran {limit_s} s after the load had ended, so what it found "
+    "is not known",
+    remedy="let the listener do less",
+    invalidates=False,
+)
+POD_CRASHED: Final = Doubt(
+    name="podCrashed",
+    condition="A container of a service had exited by itself, and was not ready again at the end.",
+    words="{pod} was not running well at the end: its container {container} had exited with code {code} "
+    "and was not ready again. {remedy}",
+    remedy="Read its log, or lengthen settle",
+    invalidates=False,
+)
+POD_UNREADY: Final = Doubt(
+    name="podUnready",
+    condition="The scenario expects recovery, and a container had crashed or was stuck at the end.",
+    words="{state}. {remedy}",
+    remedy="Read its log, or lengthen settle",
+    invalidates=False,
+)
+
+DOUBTS: Final = {each.name: each for each in list(globals().values()) if isinstance(each, Doubt)}
+"""All doubts by name, in the order above."""

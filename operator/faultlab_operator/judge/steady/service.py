@@ -1,0 +1,148 @@
+"""Judges the steady state of a service, whose load is users who can wait, back off, leave or die. Pure."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import cached_property
+from typing import ClassVar, Final
+
+from faultlab.contract.load import LoadChange
+from faultlab.contract.run import CheckRecord
+from faultlab.contract.users import TASK
+from faultlab_operator.common.formatting import names, seconds
+from faultlab_operator.judge import doubts
+from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.figures.catalog import Unmeasurable
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.steady.affinity import missed_by_affinity
+from faultlab_operator.judge.steady.bounds import Bounds, Finding
+from faultlab_operator.judge.steady.catalog import STEADY, check_of
+from faultlab_operator.judge.steady.checks import SteadyState
+from faultlab_operator.judge.steady.evidence import MAX_ROWS
+from faultlab_operator.judge.steady.periods import Period, in_words
+from faultlab_operator.judge.steady.shutdowns import missed_shutdown
+from faultlab_operator.judge.steady.stalls import abandoned_endpoints, idle_users, is_deserted
+from faultlab_operator.judge.steady.tally import Tally
+from faultlab_operator.judge.steady.users import Users
+from faultlab_operator.judge.windows import FaultWindow
+from faultlab_operator.runs.scenario_spec import ExpectEntry
+
+NEVER_SERVED: Final = 3
+"""An endpoint with so many failures and no success is broken; a single URL may just not exist."""
+
+
+class ServiceState(SteadyState):
+    """A bound that was kept proves nothing if the users had stopped asking."""
+
+    OF_USERS: ClassVar[bool] = True
+
+    def __init__(
+        self,
+        run: RecordedRun,
+        faults: Sequence[FaultWindow],
+        changes: Sequence[LoadChange],
+        endpoint: str = "",
+    ) -> None:
+        super().__init__(run, faults, changes, endpoint)
+        self.users = Users(run, self.timeline, changes)
+
+    def handles(self, entry: ExpectEntry) -> bool:
+        return check_of(entry) in STEADY
+
+    def check(self, entry: ExpectEntry) -> CheckRecord:
+        record = super().check(entry)
+        if record.result == "pass" and entry.anomaly and self.doubts:
+            # The absence of an expected anomaly would be a Fail, which a part of the load cannot prove.
+            return CheckRecord(record.name, "unknown", record.operations, 0.0, record.message)
+        return record
+
+    @cached_property
+    def doubts(self) -> list[Reason]:
+        """Why the run cannot pass, whatever its checks say."""
+        reasons = self.users.doubts()
+        if not self._record.faults:
+            return reasons
+        reasons += missed_by_affinity(self._record)
+        # The other pods may have served every request, and only more time would show whether it comes back.
+        for crash in self._record.crashes[:MAX_ROWS]:
+            pod, container, code = crash.pod, crash.container, crash.exit_code
+            reasons.append(doubts.POD_CRASHED.about(pod=pod, container=container, code=code))
+        with suppress(Unmeasurable):
+            before, during = self.tally("before"), self.tally("fault")
+            if endpoints := _never_served(before, during)[:MAX_ROWS]:
+                reasons.append(doubts.NEVER_SERVED.about(already=self._already, endpoints=names(endpoints)))
+            if self.users.left and is_deserted(during.period, self.requests, before):
+                reasons.append(doubts.USERS_LEFT.about())
+            elif self.users.were_dismissed(self.timeline.end_ns):
+                reasons += self._abandoned(before)
+        return reasons
+
+    def _abandoned(self, before: Tally) -> Iterator[Reason]:
+        """A shape that takes users away may take all who ask for an endpoint, and its trouble with them."""
+        for period in ("fault", "after") if self.users.judges_after else ("fault",):
+            with suppress(Unmeasurable):
+                if endpoints := abandoned_endpoints(self.tally(period), before)[:MAX_ROWS]:
+                    yield doubts.ENDPOINTS_ABANDONED.about(endpoints=names(endpoints), when=in_words(period))
+
+    @property
+    def _already(self) -> str:
+        return "requests failed before the fault too" if self.users.broken() else super()._already
+
+    @property
+    def _load_dwindled(self) -> bool:
+        return self.users.dwindled
+
+    def _compare(self, tally: Tally, bounds: Bounds, during: str) -> tuple[Tally, Finding]:
+        found = bounds.compare(tally, during)
+        if found.result == "pass" and (worst := self._worst_fault(tally, bounds)):
+            return worst
+        return tally, found
+
+    def _why_unproven(self, entry: ExpectEntry, bounds: Bounds, period: Period) -> str:
+        return (
+            super()._why_unproven(entry, bounds, period)
+            or self._idle(period, bounds.tolerated)
+            or missed_shutdown(self._record, self.requests, period)
+        )
+
+    def _excuse(self, entry: ExpectEntry, bounds: Bounds, period: Period) -> str:
+        if check_of(entry) == "throughput":
+            if self.users.dwindled:
+                return "users of the load had ended, and sent nothing more"
+            if self.users.were_dismissed(period.windows[-1].end_ns):
+                return "the load's shape had taken users away"
+        return super()._excuse(entry, bounds, period)
+
+    def _worst_fault(self, whole: Tally, bounds: Bounds) -> tuple[Tally, Finding] | None:
+        """The first of several faults that breaks the bound by itself: mild ones must not make up for it."""
+        period = whole.period
+        for window in period.windows if len(period.windows) > 1 else ():
+            part = period._replace(windows=(window,))
+            tally = Tally(part, self.requests.of(part))
+            if (found := bounds.compare(tally, "fault")).result == "fail":
+                when = f"from {seconds(window.start_ns)} to {seconds(window.end_ns)}"
+                return tally, found._replace(message=f"{when}, {found.message}")
+        return None
+
+    def _idle(self, period: Period, tolerated: float | None) -> str:
+        """A clause about users whose missing requests might have broken a bound; empty if they are few."""
+        # One endpoint's users are idle whenever they ask for others.
+        if tolerated is None or self._endpoint:
+            return ""
+        with suppress(Unmeasurable):
+            idle = idle_users(period, self.requests, self.tally("before"), self.users.left)
+            if idle.share > tolerated:
+                return (
+                    f"{idle.describe('sent nothing for most of that time')}, unlike before: they back off, "
+                    "or wait for something that Locust does not record, such as a streamed body or a retry"
+                )
+        return ""
+
+
+def _never_served(before: Tally, during: Tally) -> list[str]:
+    """Returns the endpoints whose requests all failed, in both periods."""
+    sent, failures = before.sent + during.sent, before.failures + during.failures
+    return [
+        endpoint
+        for endpoint in before.sent
+        if failures[endpoint] == sent[endpoint] >= NEVER_SERVED and not endpoint.startswith(f"{TASK} ")
+    ]
