@@ -137,9 +137,9 @@ class Traffic:
             self._discard(name)
         return traffic.Arrivals(received())
 
-    async def connect(self, request: traffic.Connect) -> traffic.ProbeOutcomes:
+    async def connect(self, request: traffic.Connect) -> traffic.Outcomes:
         attempts = (self._connect(each, request.wait_ms) for each in request.connections)
-        return traffic.ProbeOutcomes(tuple(await asyncio.gather(*attempts)))
+        return traffic.Outcomes(tuple(await asyncio.gather(*attempts)))
 
     async def handshake(self, request: traffic.Handshake) -> traffic.Opened:
         loop = asyncio.get_running_loop()
@@ -176,9 +176,9 @@ class Traffic:
                 return traffic.Answered({})
         return traffic.Answered({port: owners[port] for port in answered})
 
-    async def resolve(self, request: traffic.Resolve) -> traffic.ProbeOutcomes:
+    async def resolve(self, request: traffic.Resolve) -> traffic.Outcomes:
         results = await asyncio.gather(*(self._resolve(each, request.wait_ms) for each in request.queries))
-        return traffic.ProbeOutcomes(tuple(each[0] for each in results), tuple(each[1] for each in results))
+        return traffic.Outcomes(tuple(each[0] for each in results), tuple(each[1] for each in results))
 
     def close(self) -> None:
         for name in list(self._receivers):

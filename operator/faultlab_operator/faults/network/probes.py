@@ -77,7 +77,7 @@ async def connect(
         )
         request = traffic.Connect(connections, wait_ms)
         takes_ms = wait_ms + len(some) * PER_POD_MS
-        answer = await agents.post(node, "/v1/traffic/connect", request, traffic.ProbeOutcomes, takes_ms)
+        answer = await agents.post(node, "/v1/traffic/connect", request, traffic.Outcomes, takes_ms)
         return zip(some, answer.outcomes, strict=True)
 
     async with _receivers(agents, {path.target for path in over}) as receivers:

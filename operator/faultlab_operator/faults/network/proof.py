@@ -260,7 +260,7 @@ async def _prove_names(
     async def problem_in(name: str, pod: PodAt) -> str:
         queries = (traffic.Query(pod.ref, tests=fault.id), traffic.Query(pod.ref, tests=_CONTROL))
         request = traffic.Resolve(queries, WAIT_MS)
-        answer = await agents.post(pod.node, "/v1/traffic/resolve", request, traffic.ProbeOutcomes, wait_ms)
+        answer = await agents.post(pod.node, "/v1/traffic/resolve", request, traffic.Outcomes, wait_ms)
         (test, control), wanted = answer.outcomes, expected if name in fault.status.targets else "ok"
         if control != "ok":
             return f"lookups in {name} end in {control} even without this fault"
