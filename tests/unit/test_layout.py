@@ -72,7 +72,10 @@ def test_the_operators_general_rooms_know_no_system() -> None:
     imports = [rf"\bsystems(\.| import .*\b){folder}\b" for folder in folders]
     named = re.compile("|".join([*words, *imports]))
     modules = [path for path in OPERATOR.rglob("*.py") if systems not in path.parents]
-    found = {str(path.relative_to(OPERATOR)) for path in modules if named.search(path.read_text())}
+    # A refusal's reason and a base class: both mean any system without a leader, not `leaderless`.
+    general = re.compile(r'"Leaderless"|\bLeaderlessGroup\b')
+    texts = {str(path.relative_to(OPERATOR)): general.sub("", path.read_text()) for path in modules}
+    found = {path for path, text in texts.items() if named.search(text)}
     assert found == KNOW_A_SYSTEM.keys()
 
 
