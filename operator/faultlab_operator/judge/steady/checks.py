@@ -7,7 +7,7 @@ fault or a busy machine. These rules hold for any load. `service.py` adds those 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import cached_property
-from typing import ClassVar, Final, Literal, Self
+from typing import ClassVar, Final, Literal
 
 from faultlab.contract.lesson import Damage
 from faultlab.contract.load import LoadChange
@@ -64,7 +64,7 @@ class SteadyState:
         self._run, self._record = run, run.record
         self._changes, self._endpoint = changes, endpoint
         self._tallies: dict[str, Tally] = {}
-        self._of_endpoints: dict[str, Self] = {endpoint: self}
+        self._of_endpoints: dict[str, SteadyState] = {endpoint: self}
         self.timeline = Timeline(run, faults, changes)
         self.requests = Requests(run.operations, run.record.scenario_spec, endpoint)
         self.machines = Machines(run.record)
@@ -133,7 +133,7 @@ class SteadyState:
         """Whether the load lost users that nobody took away. A store's clients never end."""
         return False
 
-    def _of_endpoint(self, endpoint: str) -> Self:
+    def _of_endpoint(self, endpoint: str) -> "SteadyState":
         """Raises Unmeasurable if nobody asked for it, as when its name is misspelt."""
         if endpoint not in self._of_endpoints:
             state = type(self)(self._run, self.timeline.faults, self._changes, endpoint)
