@@ -49,31 +49,41 @@ class Entrance(NamedTuple):
 
 
 def routes_of(obj: Object) -> Iterator[Route]:
-    """For an object of one of the kinds `ROUTES`."""
-    kind, spec = obj["kind"], obj.get("spec") or {}
-    if kind == "Ingress":
-        annotations = obj["metadata"].get("annotations") or {}
-        said = next((value for key, value in annotations.items() if key.endswith("/backend-protocol")), "")
-        paths = [
-            path for rule in spec.get("rules") or () for path in (rule.get("http") or {}).get("paths", ())
-        ]
-        for path in (*paths, {"backend": spec.get("defaultBackend") or {}}):
-            if service := path["backend"].get("service"):
-                port = service["port"].get("number") or service["port"].get("name")
-                is_root = path.get("path", "/") in ("/", "/*", "/(.*)")
-                yield Route(kind, service["name"], port, is_root, _by_name(said.lower()) or "HTTP")
-        return
-    namespace = obj["metadata"].get("namespace")
+    """Yields the routes of an object whose kind is one of `ROUTES`."""
+    return _ingress_routes(obj) if obj["kind"] == "Ingress" else _gateway_routes(obj)
+
+
+def _ingress_routes(ingress: Object) -> Iterator[Route]:
+    spec = ingress.get("spec") or {}
+    paths: list[Object] = []
     for rule in spec.get("rules") or ():
-        is_root = any(
-            (each.get("path") or {}).get("value", "/") == "/" for each in rule.get("matches") or [{}]
-        )
+        paths += (rule.get("http") or {}).get("paths", ())
+    paths.append({"backend": spec.get("defaultBackend") or {}})
+    for path in paths:
+        if service := path["backend"].get("service"):
+            port = service["port"].get("number") or service["port"].get("name")
+            is_root = path.get("path", "/") in ("/", "/*", "/(.*)")
+            yield Route("Ingress", service["name"], port, is_root, _backend_protocol(ingress))
+
+
+def _backend_protocol(ingress: Object) -> Protocol:
+    """Returns the protocol that the Ingress speaks to its Services. Controllers read it in an annotation."""
+    for key, value in (ingress["metadata"].get("annotations") or {}).items():
+        if key.endswith("/backend-protocol"):
+            return _by_name(value.lower()) or "HTTP"
+    return "HTTP"
+
+
+def _gateway_routes(route: Object) -> Iterator[Route]:
+    """Yields the backends of an HTTPRoute or a GRPCRoute that are Services of its own namespace."""
+    kind, namespace = route["kind"], route["metadata"].get("namespace")
+    protocol: Protocol = "gRPC" if kind == "GRPCRoute" else "HTTP"
+    for rule in (route.get("spec") or {}).get("rules") or ():
+        matches = rule.get("matches") or [{}]  # A rule without conditions matches every path.
+        is_root = any((each.get("path") or {}).get("value", "/") == "/" for each in matches)
         for backend in rule.get("backendRefs") or ():
-            if (backend.get("kind", "Service"), backend.get("namespace", namespace)) == (
-                "Service",
-                namespace,
-            ):
-                protocol: Protocol = "gRPC" if kind == "GRPCRoute" else "HTTP"
+            is_service = backend.get("kind", "Service") == "Service"
+            if is_service and backend.get("namespace", namespace) == namespace:
                 yield Route(kind, backend["name"], backend.get("port"), is_root, protocol)
 
 
@@ -99,10 +109,10 @@ def entrances_of(service: Object, workload: Workload, routes: Sequence[Route]) -
             each for each in routes if each.service == name and each.port in (port["port"], port.get("name"))
         ]
         route = max(own, key=lambda each: each.is_root, default=None)
-        # The name of a headless Service resolves to the pods, so nothing translates its ports.
-        number = (_target(port, workload).get("containerPort") if kind == "Headless" else None) or port[
-            "port"
-        ]
+        number = port["port"]
+        if kind == "Headless":
+            # The name of a headless Service resolves to the pods, so nothing translates its ports.
+            number = _target(port, workload).get("containerPort") or number
         yield Entrance(name, number, workload, _protocol(port, workload, route), kind, route)
 
 
@@ -119,28 +129,25 @@ def _target(port: Object, workload: Workload) -> Object:
 
 
 def _protocol(port: Object, workload: Workload, route: Route | None) -> Protocol:
-    """The strongest evidence comes first: charts call many a port `http` that is not."""
+    """Returns what a Service's port speaks.
+
+    The strongest evidence comes first, because charts often name a port `http` that speaks something else.
+    """
     if workload.purpose in ("store", "pooler"):
         return "a store's protocol"
     target = _target(port, workload)
     probes = [probe for container in containers_of(workload.pods[0]) for probe in probes_of(container)]
-
-    def probed_by(kind: str) -> list[Object]:
-        actions = [probe[kind] for probe in probes if probe.get(kind)]
-        return [each for each in actions if each["port"] in (target.get("containerPort"), target.get("name"))]
-
-    names = (port.get("appProtocol"), port.get("name"), target.get("name"))
-    by_names: list[Protocol | None] = [_by_name(name or "") for name in names]
-    named: Protocol | None = next((each for each in by_names if each is not None), None)
-    if probed_by("grpc"):
+    if _probe_actions(probes, "grpc", target):
         return "gRPC"
-    if any(each.get("scheme") == "HTTPS" for each in probed_by("httpGet")):
+    http_probes = _probe_actions(probes, "httpGet", target)
+    if any(each.get("scheme") == "HTTPS" for each in http_probes):
         return "TLS"
+    named = _named_protocol(port, target)
     if route is not None and (route.protocol != "HTTP" or named in (None, "metrics")):
         return route.protocol
     if named:
         return named
-    if probed_by("httpGet"):
+    if http_probes:
         return "HTTP"
     numbers = {port["port"], target.get("containerPort")}
     if 50051 in numbers or any("grpc" in str(probe.get("exec", "")) for probe in probes):
@@ -148,6 +155,20 @@ def _protocol(port: Object, workload: Workload, route: Route | None) -> Protocol
     if numbers & WEB_PORTS:
         return "HTTP"
     return "TLS" if numbers & {443, 8443} else "unknown"
+
+
+def _probe_actions(probes: Sequence[Object], kind: str, target: Object) -> list[Object]:
+    """Returns the probes' actions of one kind, such as `httpGet`, that go to the container port `target`."""
+    actions = [probe[kind] for probe in probes if probe.get(kind)]
+    return [each for each in actions if each["port"] in (target.get("containerPort"), target.get("name"))]
+
+
+def _named_protocol(port: Object, target: Object) -> Protocol | None:
+    """Returns the protocol that the Service's port names, or else the one that the container's port names."""
+    for name in (port.get("appProtocol"), port.get("name"), target.get("name")):
+        if protocol := _by_name(name or ""):
+            return protocol
+    return None
 
 
 def _by_name(name: str) -> Protocol | None:

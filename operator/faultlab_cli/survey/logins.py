@@ -1,7 +1,7 @@
 """Whether a store asks for a login, and which Secret has one in the form that the lab reads. Pure."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 from faultlab_cli.survey.settings import command_line, variables
@@ -33,29 +33,34 @@ class Login(NamedTuple):
 
 
 def login_of(speaks: str | None, container: Object, files: str) -> Login:
-    """`files` is the text of the pod's mounted ConfigMaps."""
+    """Returns the login that a store asks for. `files` is the text of the pod's mounted ConfigMaps."""
     if speaks not in _PASSWORD:
         return Login()
-    env = variables(container)
-    settings = "\n".join([command_line(container), *(f"{name}={value}" for name, value in env.items())])
     passwords = [
         each
         for each in container.get("env") or ()
         if _PASSWORD[speaks].fullmatch(each["name"]) and (each.get("value") or each.get("valueFrom"))
     ]
-    secret = next(filter(None, (_basic_auth(each, container) for each in passwords)), None)
+    secret = _login_secret(passwords, container)
     if speaks == "postgres":
-        user = env.get("POSTGRES_USER") or env.get("POSTGRESQL_USERNAME") or "postgres"
-        database = env.get("POSTGRES_DB") or env.get("POSTGRES_DATABASE") or env.get("POSTGRESQL_DATABASE")
-        trusts = env.get("POSTGRES_HOST_AUTH_METHOD") == "trust"
-        # The official image does not start without a password, so a Secret among its variables has one.
-        from_secret = any("secretRef" in each for each in container.get("envFrom") or ())
-        managed = any(name.startswith("PATRONI_") for name in env)
-        required = user != "postgres" or (not trusts and bool(passwords or from_secret or managed))
-        return Login(required, user, secret, database)
+        return _postgres_login(container, secret, has_password=bool(passwords))
+    assignments = [f"{name}={value}" for name, value in variables(container).items()]
+    settings = "\n".join([command_line(container), *assignments])
     required = bool(passwords or re.search(r"(--|^ *)requirepass\b", f"{settings}\n{files}", re.MULTILINE))
     user = "root" if speaks == "etcd" else "default"
     return Login(required, user, secret, needs_tls=_TLS.search(settings) is not None)
+
+
+def _postgres_login(container: Object, secret: str | None, *, has_password: bool) -> Login:
+    env = variables(container)
+    user = env.get("POSTGRES_USER") or env.get("POSTGRESQL_USERNAME") or "postgres"
+    database = env.get("POSTGRES_DB") or env.get("POSTGRES_DATABASE") or env.get("POSTGRESQL_DATABASE")
+    trusts = env.get("POSTGRES_HOST_AUTH_METHOD") == "trust"
+    # The official image does not start without a password, so a Secret among its variables has one.
+    from_secret = any("secretRef" in each for each in container.get("envFrom") or ())
+    managed = any(name.startswith("PATRONI_") for name in env)
+    required = user != "postgres" or (not trusts and (has_password or from_secret or managed))
+    return Login(required, user, secret, database)
 
 
 def cloudnativepg_login(name: str, cluster: Object) -> Login:
@@ -66,13 +71,17 @@ def cloudnativepg_login(name: str, cluster: Object) -> Login:
     return Login(True, bootstrap.get("owner") or "app", secret, bootstrap.get("database") or "app")
 
 
-def _basic_auth(password: Object, container: Object) -> str | None:
-    """The password's Secret, if the settings show that it has both keys. Zalando's operator writes both."""
-    name, key = _secret_key(password)
-    has_user = password["name"] == "PGPASSWORD_SUPERUSER" or any(
-        _secret_key(each) == (name, "username") for each in container["env"]
-    )
-    return name if key == "password" and has_user else None
+def _login_secret(passwords: Sequence[Object], container: Object) -> str | None:
+    """Returns the first Secret of these variables that evidently has the keys `username` and `password`."""
+    for password in passwords:
+        name, key = _secret_key(password)
+        # Zalando's operator sets PGPASSWORD_SUPERUSER, and writes both keys.
+        has_user = password["name"] == "PGPASSWORD_SUPERUSER" or any(
+            _secret_key(each) == (name, "username") for each in container["env"]
+        )
+        if name and key == "password" and has_user:
+            return name
+    return None
 
 
 def _secret_key(variable: Object) -> tuple[str, str]:

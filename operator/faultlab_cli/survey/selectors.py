@@ -9,6 +9,7 @@ from faultlab_cli.survey.settings import labels_of
 from faultlab_cli.survey.workloads import Workload
 
 Document = dict[str, Any]
+Labels = Mapping[str, str]
 Values = Mapping[str, Sequence[str]]
 """For each key of a label, the values of which a pod must have one."""
 
@@ -29,7 +30,10 @@ def store_selector(group: Sequence[Workload], inventory: Inventory) -> Document 
 
 
 def service_selector(members: Sequence[Workload], inventory: Inventory) -> Document | None:
-    """The same for workloads that need not have a label in common: it then says which pods are not meant."""
+    """Selects the pods of these workloads and of no other; None if their labels do not allow that.
+
+    If the workloads have no label in common, the selector only excludes the other pods.
+    """
     shared = sorted(_shared_keys(members), key=lambda key: sum(key not in each.selector for each in members))
     return _simplest([*(_values(members, [key]) for key in shared), {}], members, inventory)
 
@@ -63,7 +67,7 @@ def _values(workloads: Sequence[Workload], keys: Sequence[str]) -> Values:
 
 
 def _simplest(choices: Sequence[Values], wanted: Sequence[Workload], inventory: Inventory) -> Document | None:
-    """Takes the first of the choices that need the fewest exceptions."""
+    """Returns the selector of the choice that needs the fewest exceptions; on a tie, the first one's."""
     others = [*(each.labels for each in inventory.workloads if each not in wanted), *inventory.off_limits]
     own = [labels_of(pod) for each in wanted for pod in each.pods]
     selectors = [found for values in choices if (found := _selector(values, own, others))]
@@ -74,38 +78,58 @@ def _exceptions(selector: Document) -> int:
     return sum(each["operator"] != "In" for each in selector.get("matchExpressions", ()))
 
 
-def _selector(
-    values: Values, own: Sequence[Mapping[str, str]], others: Sequence[Mapping[str, str]]
-) -> Document | None:
+def _selector(values: Values, own: Sequence[Labels], others: Sequence[Labels]) -> Document | None:
+    """Returns a selector that requires `values`, and has exceptions for the `others` that would match too.
+
+    `own` has the labels of the pods that it must select. Returns None if no selector can do that.
+    """
+    lists_values = any(len(each) <= _MOST_VALUES for each in values.values())
+    absent = () if lists_values else _NEVER_MEMBERS
+    matching = [other for other in others if _matches(other, values, absent)]
+    excluded = _exclusions(own, matching)
+    if excluded is None:
+        return None
     labels = {key: each[0] for key, each in values.items() if len(each) == 1}
-    listed = {key: each for key, each in values.items() if len(each) <= _MOST_VALUES}
-    absent = [] if listed else list(_NEVER_MEMBERS)
-    excluded: dict[str, list[str]] = {}
-    for other in others:
-        matches = values.keys() <= other.keys() and all(other[key] in listed[key] for key in listed)
-        is_excluded = other.keys() & absent or any(other.get(key) in excluded[key] for key in excluded)
-        if not matches or is_excluded:
-            continue
-        keys = [key for key in sorted(other) if not any(each.get(key) == other[key] for each in own)]
-        if not keys:
-            return None
-        key = max(keys, key=lambda key: key in excluded)
-        excluded.setdefault(key, []).append(other[key])
-    expressions = list(_expressions({k: v for k, v in values.items() if k not in labels}, absent, excluded))
+    with_several_values = {key: each for key, each in values.items() if key not in labels}
+    expressions = list(_expressions(with_several_values, absent, excluded))
     if len(expressions) > _MOST_CONDITIONS:
         return None
     selector = {"matchLabels": labels, "matchExpressions": expressions}
     return {field: each for field, each in selector.items() if each}
 
 
+def _matches(labels: Labels, values: Values, absent: Sequence[str]) -> bool:
+    """Whether a selector without exceptions would select a pod with these labels."""
+    for key, allowed in values.items():
+        if key not in labels:
+            return False
+        # If the values are too many to list, the selector only requires the key.
+        if len(allowed) <= _MOST_VALUES and labels[key] not in allowed:
+            return False
+    return labels.keys().isdisjoint(absent)
+
+
+def _exclusions(own: Sequence[Labels], others: Sequence[Labels]) -> Values | None:
+    """Returns label values that rule out all `others` and none of `own`; None if there are no such values."""
+    excluded: dict[str, list[str]] = {}
+    for other in others:
+        if any(other.get(key) in excluded[key] for key in excluded):
+            continue
+        keys = [key for key in sorted(other) if not any(each.get(key) == other[key] for each in own)]
+        if not keys:
+            return None
+        # A key that is already in use needs no further expression.
+        key = next((key for key in keys if key in excluded), keys[0])
+        excluded.setdefault(key, []).append(other[key])
+    return excluded
+
+
 def _expressions(values: Values, absent: Sequence[str], excluded: Values) -> Iterator[Document]:
     for key, own in values.items():
-        fits = len(own) <= _MOST_VALUES
-        yield (
-            {"key": key, "operator": "In", "values": list(own)}
-            if fits
-            else {"key": key, "operator": "Exists"}
-        )
+        if len(own) <= _MOST_VALUES:
+            yield {"key": key, "operator": "In", "values": list(own)}
+        else:
+            yield {"key": key, "operator": "Exists"}
     for key in absent:
         yield {"key": key, "operator": "DoesNotExist"}
     for key, theirs in excluded.items():

@@ -76,32 +76,56 @@ class Experiments:
         self._others = [each for each in parts if each is not self._front]
 
     def proposals(self) -> list[Proposal]:
-        """Also fills `hit` and `remarks`."""
-        front = self._front
-        services = [each for each in self._others if each.first.purpose == "service"]
-        optional = [each for each in services if vocabulary.OPTIONAL.search(each.name)]
-        needed = [each for each in services if each not in optional]
-        # Nearly every request crosses the links of the first of these, or of its store.
-        core = [each for each in needed if self._callers(each) or self._inventory.calls[each.first]][:1]
+        """Returns the experiments in the order in which they should run. Also fills `hit` and `remarks`."""
+        optional, needed = self._optional_and_needed_services()
+        core = self._core(needed)
+        caches, stateful_caches = self._plain_and_stateful_caches()
+        engines = self._by_engine(self._stores("database"))
         remote = self._remote([each for each in needed if each not in core])
         silenced = [*self._stores("broker")[:_MOST_OF_A_KIND], *remote]
-        caches = [each for each in self._stores("cache") if not _holds_state(each)]
-        state = [each for each in self._stores("cache") if each not in caches]
-        engines = self._by_engine(self._stores("database"))
-        poolers = [each for each in self._others if each.first.purpose == "pooler"][:1]
-        slowed = [*(same[0] for same in engines), *(each for each in core if self._callers(each))]
-        # Of several databases of one engine, the second is killed, so that two are covered.
-        killed = [front, *core, *poolers, *state[:_MOST_OF_A_KIND], *(same[:2][-1] for same in engines)]
-        return [
-            *([self._slow(front)] if front.first.store else []),
-            *map(self._slow, slowed),
-            self._starve(needed),
-            *(self._cut_optional(each) for each in (*caches[:_MOST_OF_A_KIND], *optional[:_MOST_OF_A_KIND])),
-            *map(self._cut_needed, silenced),
-            *self._zone(needs_stand_in=not silenced),
-            *self._replacements(),
-            *(proposal for each in killed for proposal in self._kill(each)),
-        ]
+
+        proposals = [self._slow(each) for each in self._to_slow(core, engines)]
+        proposals.append(self._starve(needed))
+        proposals += map(self._cut_optional, caches[:_MOST_OF_A_KIND])
+        proposals += map(self._cut_optional, optional[:_MOST_OF_A_KIND])
+        proposals += map(self._cut_needed, silenced)
+        proposals += self._zone(needs_stand_in=not silenced)
+        proposals += self._replacements()
+        for part in self._to_kill(core, stateful_caches, engines):
+            proposals += self._kill(part)
+        return proposals
+
+    def _optional_and_needed_services(self) -> tuple[list[Part], list[Part]]:
+        """Returns the services that users can do without, judging by their names, and the others."""
+        services = [each for each in self._others if each.first.purpose == "service"]
+        optional = [each for each in services if vocabulary.OPTIONAL.search(each.name)]
+        return optional, [each for each in services if each not in optional]
+
+    def _plain_and_stateful_caches(self) -> tuple[list[Part], list[Part]]:
+        """Returns the caches that requests can do without, and those that have the only copy of some data."""
+        caches = self._stores("cache")
+        stateful = [each for each in caches if _holds_state(each)]
+        return [each for each in caches if each not in stateful], stateful
+
+    def _core(self, services: Sequence[Part]) -> list[Part]:
+        """Returns the most important service that calls or is called by another, if there is one.
+
+        Nearly every request crosses its links, or those of its store.
+        """
+        return [each for each in services if self._callers(each) or self._inventory.calls[each.first]][:1]
+
+    def _to_slow(self, core: Sequence[Part], engines: Sequence[Sequence[Part]]) -> list[Part]:
+        parts = [self._front] if self._front.first.store else []
+        parts += [databases[0] for databases in engines]
+        return parts + [each for each in core if self._callers(each)]
+
+    def _to_kill(
+        self, core: Sequence[Part], stateful_caches: Sequence[Part], engines: Sequence[Sequence[Part]]
+    ) -> list[Part]:
+        poolers = [each for each in self._others if each.first.purpose == "pooler"]
+        # The first database of an engine is slowed. Killing the second one covers two of them.
+        databases = [same[1] if len(same) > 1 else same[0] for same in engines]
+        return [self._front, *core, *poolers[:1], *stateful_caches[:_MOST_OF_A_KIND], *databases]
 
     def _parts(self) -> Iterator[Part]:
         stores = [[each for each in group if each in self._members] for group in stores_in(self._inventory)]
@@ -127,11 +151,12 @@ class Experiments:
 
     @staticmethod
     def _by_engine(databases: Sequence[Part]) -> list[list[Part]]:
-        """Databases of one engine have the same client library, and tend to fail alike."""
-        engines = dict.fromkeys(each.first.store for each in databases)
-        return [[each for each in databases if each.first.store == engine] for engine in engines][
-            :_MOST_OF_A_KIND
-        ]
+        """Returns the databases of the first few engines, a list for each engine.
+
+        Databases of one engine have the same client library, and tend to fail alike.
+        """
+        engines = list(dict.fromkeys(each.first.store for each in databases))[:_MOST_OF_A_KIND]
+        return [[each for each in databases if each.first.store == engine] for engine in engines]
 
     def _remote(self, services: Sequence[Part]) -> list[Part]:
         """A service that only some requests need: payment, or else the last of the longest chain."""
@@ -187,7 +212,10 @@ class Experiments:
         return self._cut(part, why, _CONTAINED)
 
     def _zone(self, *, needs_stand_in: bool) -> Iterator[Proposal]:
-        """Without zones, this only shows recovery from a cut that fails requests, as others may already."""
+        """Yields the cut of one zone. Without zones, one pod stands in for a zone if `needs_stand_in`.
+
+        That only shows recovery from a cut that fails requests, which other experiments may show already.
+        """
         front = self._front
         has_zones = len(frozenset().union(*(each.zones for each in self._members))) > 1
         if self._pods < 2 or not (has_zones or needs_stand_in):
@@ -201,7 +229,7 @@ class Experiments:
         yield self._propose("cut", front, title, why, made)._replace(name="cut-zone")
 
     def _replacements(self) -> Iterator[Proposal]:
-        """What every deployment and every drained node does to the front."""
+        """Yields the experiments that replace the front's pods, as a deployment and a node's drain do."""
         part, front = self._front, self._front.first
         if front.store:
             return

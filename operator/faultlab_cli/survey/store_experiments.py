@@ -21,7 +21,10 @@ _NEW_KEYS: Final = {
 
 
 def why_untestable(group: Sequence[Workload], inventory: Inventory, logins: Mapping[str, str]) -> str:
-    """Completes "the store ..."; empty if its scenario can run. `logins` are Secrets, by store."""
+    """Returns why the store's scenario cannot run, as the rest of a sentence that begins with "the store".
+
+    The result is empty if it can run. `logins` has the name of a Secret for some stores, by their names.
+    """
     first, name = group[0], name_of(group, inventory)
     assert first.server is not None
     store = first.server.store
@@ -37,8 +40,7 @@ def why_untestable(group: Sequence[Workload], inventory: Inventory, logins: Mapp
         return "would not start again after a kill, because of its restartPolicy"
     if host := primary_elsewhere(group, inventory):
         return f"is a replica of {host}, which is not in this namespace"
-    alike = first.kind in ("Deployment", "DaemonSet") and first.replicas > 1 and len(group) == 1
-    if alike and not (first.server.peers or first.server.sharded or first.primary):
+    if _are_unrelated_copies(group):
         return f"has {first.replicas} pods, and nothing shows that they replicate each other"
     if first.login.needs_tls:
         return "speaks TLS: write an ExistingSystem with its CA in `tls`"
@@ -50,6 +52,14 @@ def why_untestable(group: Sequence[Workload], inventory: Inventory, logins: Mapp
             f"and add --login {name}={name}-login"
         )
     return ""
+
+
+def _are_unrelated_copies(group: Sequence[Workload]) -> bool:
+    """Whether the store consists of several identical pods that show no sign of replication."""
+    first = group[0]
+    assert first.server is not None
+    are_copies = first.kind in ("Deployment", "DaemonSet") and first.replicas > 1 and len(group) == 1
+    return are_copies and not (first.server.peers or first.server.sharded or first.primary)
 
 
 def store_scenario(group: Sequence[Workload], inventory: Inventory, logins: Mapping[str, str]) -> Document:

@@ -112,7 +112,7 @@ _PRIMARY: Final = (
 
 
 def server_in(template: Object, services: Sequence[Object], files: str = "") -> Server | None:
-    """None also where a store is only the sidecar of what the pod's Services lead to.
+    """Returns the pod's store; None if it has none, or only as a sidecar of what its Services lead to.
 
     `files` is the text of the pod's mounted ConfigMaps.
     """
@@ -145,7 +145,10 @@ def attends_a_store(container: Object) -> bool:
 
 
 def _store(container: Object, ports: Sequence[int]) -> Store | None:
-    """By the server that it starts, else by its image, else by its ports and settings."""
+    """Returns the store that a container runs, if any.
+
+    The evidence is, in this order: the server that it starts, its image, and its settings and ports.
+    """
     if _is_helper(container) or vocabulary.is_called(vocabulary.TOOL, container):
         return None
     started = _known_by("program", [each.program for each in commands_of(container)])
@@ -153,12 +156,18 @@ def _store(container: Object, ports: Sequence[int]) -> Store | None:
         return started
     if vocabulary.is_pooler(container):
         return None
-    by_port = next((store for store in _STORES if store.port in ports), None)
     by_image = _known_by("image", [program_of(container)])
     if by_image is _KAFKA and ports and not any(9090 <= port % 10000 < 9100 for port in ports):
-        return by_port  # Strimzi runs ZooKeeper, Connect and its operators in Kafka's image too.
+        # Strimzi runs ZooKeeper, Connect and its operators in Kafka's image too.
+        return _known_by_port(ports)
     if by_image or vocabulary.is_proxy(container):
         return by_image
+    return _known_by_settings_and_ports(container, ports)
+
+
+def _known_by_settings_and_ports(container: Object, ports: Sequence[int]) -> Store | None:
+    if not ports:
+        return None
     # An application may be given its database's settings, or declare its port by mistake. It then has a port
     # or a probe for HTTP as well.
     by_settings = _known_by("settings", list(variables(container)))
@@ -166,7 +175,11 @@ def _store(container: Object, ports: Sequence[int]) -> Store | None:
         return by_settings
     if WEB_PORTS.intersection(ports) or any("httpGet" in probe for probe in probes_of(container)):
         return None
-    return (by_settings or by_port) if ports else None
+    return by_settings or _known_by_port(ports)
+
+
+def _known_by_port(ports: Sequence[int]) -> Store | None:
+    return next((store for store in _STORES if store.port in ports), None)
 
 
 def _known_by(sign: Literal["image", "program", "settings"], names: Sequence[str]) -> Store | None:

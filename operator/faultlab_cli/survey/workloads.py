@@ -138,15 +138,7 @@ def workload_from(source: Source, around: Surroundings) -> Workload:
     server = server_in(pod, services, files)
     container = container_spec(pod, server.container if server else serving_container(pod, services))
     evident = server.container if server and not server.is_guess else evident_container(pod, services)
-    resources = container.get("resources") or {}
-    # A container with a limit and no request asks for its limit.
-    cpu = {**(resources.get("limits") or {}), **(resources.get("requests") or {})}.get("cpu", 0)
-    nodes = (each["spec"].get("nodeName") for each in source.pods)
-    login = login_of(server.store.speaks if server else None, container, files)
-    if server and (cluster := source.labels.get(CNPG_CLUSTER)):
-        login = cloudnativepg_login(cluster, around.clusters.get(cluster, {}))
     pods = (pod, *source.pods)
-    volumes = [volume for each in pods for volume in each["spec"].get("volumes") or ()]
     return Workload(
         kind=source.kind,
         name=source.name,
@@ -161,17 +153,45 @@ def workload_from(source: Source, around: Surroundings) -> Workload:
         image=container.get("image", ""),
         purpose="store" if server else _purpose(source.name, container),
         server=server,
-        login=login,
+        login=_login(source, around, server, container, files),
         hosts=hosts_named(pod, files),
-        cores=source.replicas * float(quantity.parse(cpu)),
-        zones=frozenset(zone for node in nodes if (zone := around.zones.get(node))),
+        cores=source.replicas * _requested_cores(container),
+        zones=_zones(source.pods, around),
         ready_after_s=_ready_after_s(container),
         grace_s=pod["spec"].get("terminationGracePeriodSeconds", 30),
         rolls=_rolls(source.spec),
-        has_volume=bool(source.spec.get("volumeClaimTemplates"))
-        or any("persistentVolumeClaim" in each or "hostPath" in each for each in volumes),
+        has_volume=_has_volume(source.spec, pods),
         has_budget=any(_covers(budget, labels_of(pod)) for budget in around.budgets),
     )
+
+
+def _login(
+    source: Source, around: Surroundings, server: Server | None, container: Object, files: str
+) -> Login:
+    if server is None:
+        return Login()
+    if cluster := source.labels.get(CNPG_CLUSTER):
+        return cloudnativepg_login(cluster, around.clusters.get(cluster, {}))
+    return login_of(server.store.speaks, container, files)
+
+
+def _requested_cores(container: Object) -> float:
+    resources = container.get("resources") or {}
+    # A container with a limit and no request asks for its limit.
+    requests = {**(resources.get("limits") or {}), **(resources.get("requests") or {})}
+    return float(quantity.parse(requests.get("cpu", 0)))
+
+
+def _zones(pods: Sequence[Object], around: Surroundings) -> frozenset[str]:
+    zones = (around.zones.get(pod["spec"].get("nodeName")) for pod in pods)
+    return frozenset(filter(None, zones))
+
+
+def _has_volume(controller_spec: Object, pods: Sequence[Object]) -> bool:
+    if controller_spec.get("volumeClaimTemplates"):
+        return True
+    volumes = [volume for pod in pods for volume in pod["spec"].get("volumes") or ()]
+    return any("persistentVolumeClaim" in each or "hostPath" in each for each in volumes)
 
 
 def _purpose(name: str, container: Object) -> Purpose:
@@ -183,7 +203,7 @@ def _purpose(name: str, container: Object) -> Purpose:
 
 
 def _lasting_labels(pods: Sequence[Object]) -> dict[str, str]:
-    """Leaves out those that change at a failover, or when a pod is replaced."""
+    """Returns the labels that all pods have, except those that change at a failover or with a new pod."""
     labels = {}
     for key, value in labels_of(pods[0]).items():
         moves = _ROLE.search(key) and value in (*_LEADS, *_FOLLOWS)
