@@ -15,7 +15,6 @@ def expect_of(alternative: Document, varied: Document, written: Document, unless
     `unless` names further settings, with which those anomalies may occur or not. Returns the fields of
     `spec.invocation` that describe the alternative. Raises CliError for an unknown anomaly.
     """
-    from faultlab_operator.judge.declared import check_of_anomaly
     from faultlab_operator.judge.expectations import names_of_anomalies
 
     prevents, shows = alternative.get("prevents") or (), alternative.get("shows") or ()
@@ -28,30 +27,48 @@ def expect_of(alternative: Document, varied: Document, written: Document, unless
         for entry in _expectations(spec)
         if entry.get("check") not in waived and entry.get("of") not in removed_parts
     ]
-    for anomaly in () if unless else prevents:
-        entries = _having(expect, "anomaly", anomaly)
-        for entry in entries:
-            entry["forbidden"] = True
-        if not entries and not _having(expect, "check", check_of_anomaly(anomaly)):
-            expect.append({"anomaly": anomaly, "forbidden": True})
+    if not unless:
+        for anomaly in prevents:
+            _forbid(expect, anomaly)
     side_effects, ruled_out = [], []
     for anomaly in shows:
         if not _having(expect, "anomaly", anomaly):
             side_effects.append(anomaly)
-            checks = _having(expect, "check", check_of_anomaly(anomaly))
-            if checks:
+            if _checks_against(expect, anomaly):
                 ruled_out.append(anomaly)
-            else:
-                expect.append({"anomaly": anomaly})
-            for entry in checks:  # The anomaly keeps the check's bounds and its part.
-                del entry["check"]
-                entry["anomaly"] = anomaly
+            _expect_anomaly(expect, anomaly)
         for entry in _having(expect, "anomaly", anomaly):
             entry.pop("preventedBy", None)
             if unless:
                 entry["preventedBy"] = unless
     spec["expect"] = expect
     return {"alternative": alternative.get("title"), "sideEffects": side_effects, "ruledOut": ruled_out}
+
+
+def _forbid(expect: list[Document], anomaly: str) -> None:
+    """Changes `expect` so that a run with this anomaly fails."""
+    entries = _having(expect, "anomaly", anomaly)
+    for entry in entries:
+        entry["forbidden"] = True
+    if not entries and not _checks_against(expect, anomaly):
+        expect.append({"anomaly": anomaly, "forbidden": True})
+
+
+def _expect_anomaly(expect: list[Document], anomaly: str) -> None:
+    """Adds the anomaly to `expect`, in place of the checks that it violates if there are any."""
+    checks = _checks_against(expect, anomaly)
+    if not checks:
+        expect.append({"anomaly": anomaly})
+    for entry in checks:  # The anomaly keeps the check's bounds and its part.
+        del entry["check"]
+        entry["anomaly"] = anomaly
+
+
+def _checks_against(expect: list[Document], anomaly: str) -> list[Document]:
+    """Returns the entries for the check that this anomaly violates."""
+    from faultlab_operator.judge.declared import check_of_anomaly
+
+    return _having(expect, "check", check_of_anomaly(anomaly))
 
 
 def _having(expect: list[Document], field: str, value: str) -> list[Document]:

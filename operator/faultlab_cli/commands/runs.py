@@ -3,8 +3,6 @@
 import io
 import json
 import sys
-from dataclasses import replace
-from datetime import datetime
 from functools import cache, partial
 from pathlib import Path
 from typing import Annotated
@@ -127,11 +125,10 @@ def run(
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
 ) -> None:
     """Run a scenario, show it live, and exit with its verdict: 0 Pass, 1 Fail, 2 Inconclusive."""
-    from faultlab_cli.alternatives.variants import Request, as_requested
-    from faultlab_cli.runs.artifacts import default_folder
-    from faultlab_cli.runs.ci import Papers, SeriesPapers
-    from faultlab_cli.runs.runner import Place, world_for
-    from faultlab_cli.runs.series import run_series
+    from faultlab_cli.alternatives.variants import Request
+    from faultlab_cli.runs.ci import Papers
+    from faultlab_cli.runs.command import RunCommand
+    from faultlab_cli.runs.runner import Place
     from faultlab_cli.terminal.console import PipedConsole
 
     console = PipedConsole(stderr=output is not Output.table)
@@ -148,65 +145,18 @@ def run(
         # Each line once, however many scenarios and alternatives get the file.
         tell=cache(partial(console.print, soft_wrap=True, highlight=False)),
     )
-    papers = Papers(junit, summary, output)
-    with papers.of(only or scenario.stem):
-        if locustfile is None and (include or exclude):
-            raise CliError("--include and --exclude choose the files of a Locust file: add --locustfile FILE")
-        documents = request.load()
-    for_one_run: dict[str, object] = {"--compare": compare_with, "--keep": keep}
-    if len(documents) > 1:
-        by_name = {document["metadata"]["name"]: document for document in documents}
-        for option, value in {**for_one_run, "--alternatives": alternatives}.items():
-            if value:
-                raise CliError(
-                    f"{option} applies to one scenario: add --only with one of {', '.join(by_name)}"
-                )
-        series = SeriesPapers(junit, summary, output, scenarios=tuple(by_name))
-
-        def run_named(name: str, folder: Path | None) -> int:
-            variant = as_requested(by_name[name], replace(request, only=name))
-            if variant.alternative is not None:
-                console.print(f"Alternative: {variant.alternative}", markup=False, highlight=False)
-            with world_for([variant.document], place, console, open_page=open_page) as run_one:
-                return run_one(variant.document, folder, series)
-
-        raise typer.Exit(run_series(series, run_named, out, console))
-    for_one_run = {"--junit": junit, "--summary": summary, **for_one_run}
-    name = documents[0]["metadata"]["name"]
-    if alternatives:
-        from faultlab_cli.alternatives.series import all_variants, compare_all, run_each
-
-        if given := [option for option, value in for_one_run.items() if value]:
-            raise CliError(f"{given[0]} applies to one run: leave it or --alternatives out")
-        variants = all_variants(documents[0], request)
-        out = out or default_folder(name, datetime.now())
-        with world_for([each.document for each in variants], place, console, open_page=open_page) as run_one:
-            results = run_each(variants, run_one, out, console)
-        raise typer.Exit(compare_all(variants, results, out, console, open_page=open_page, output=output))
-    with papers.of(name):
-        variant = as_requested(documents[0], request)
-    if variant.alternative is not None:
-        console.print(f"Alternative: {variant.alternative}", markup=False, highlight=False)
-    if keep:
-        if place.is_simulation:
-            raise CliError("a simulation leaves nothing running: leave --keep or --world simulation out")
-        variant.document["spec"] = {**(variant.document.get("spec") or {}), "cleanup": "never"}
-    before = None
-    if compare_with is not None:
-        from faultlab_cli.runs.comparison import earlier_run
-
-        before = earlier_run(compare_with, name, out)
-        out = out or default_folder(name, datetime.now())
-    with (
-        papers.of(name),
-        world_for([variant.document], place, console, open_page=open_page, keep=keep) as run_one,
-    ):
-        code = run_one(variant.document, out, papers)
-    if before is not None and out is not None:
-        from faultlab_cli.runs.comparison import compare as show
-
-        show(before, out, console)
-    raise typer.Exit(code)
+    command = RunCommand(
+        request=request,
+        place=place,
+        papers=Papers(junit, summary, output),
+        console=console,
+        out=out,
+        alternatives=alternatives,
+        compare_with=compare_with,
+        keep=keep,
+        open_page=open_page,
+    )
+    raise typer.Exit(command.execute())
 
 
 def compare(

@@ -1,6 +1,6 @@
 """A run's machine-readable output: `--junit`, `--summary` and `--output`.
 
-The files are written also where it came to no verdict.
+The files are written even if the run ends without a verdict.
 """
 
 import os
@@ -32,7 +32,7 @@ class Papers:
     """json and yaml: the verdict's document on standard output."""
 
     def check(self) -> None:
-        """Raises CliError where one cannot be written, before there is anything to write."""
+        """Raises CliError if a report cannot be written, so that the user learns it before the run."""
         for path in (self.junit, self.summary):
             if path:
                 check_file(path)
@@ -56,7 +56,7 @@ class Papers:
 
     @contextmanager
     def of(self, scenario: str) -> Iterator[None]:
-        """While the scenario runs: what the block raises instead of a verdict is written as well."""
+        """Surrounds a scenario's run. If the block raises CliError, the reports get that error."""
         self.check()
         self._begin(scenario)
         try:
@@ -77,7 +77,7 @@ class Papers:
 NONE = Papers()
 
 
-class _Outcome(NamedTuple):
+class _ScenarioResult(NamedTuple):
     """What became of one scenario of a series: a verdict, or the reason why it has none."""
 
     verdict: VerdictDocument | None = None
@@ -91,21 +91,24 @@ class SeriesPapers(Papers):
     """The same reports for several scenarios: one file of each kind, and one document."""
 
     scenarios: tuple[str, ...]
-    _outcomes: dict[str, _Outcome] = field(default_factory=dict)
+    _results: dict[str, _ScenarioResult] = field(default_factory=dict)
 
     def write(self, verdict: VerdictDocument, folder: Path, page: str | None = None) -> None:
-        running = self.scenarios[len(self._outcomes)]
-        self._outcomes[running] = _Outcome(verdict, folder, page)
+        running = self.scenarios[len(self._results)]
+        self._results[running] = _ScenarioResult(verdict, folder, page)
         self._write_junit()
 
     def write_failure(self, scenario: str, reason: str) -> None:
-        self._outcomes[scenario] = _Outcome(error=reason)
+        self._results[scenario] = _ScenarioResult(error=reason)
         self._write_junit()
 
     @contextmanager
     def of_all(self) -> Iterator[None]:
-        """While the series runs. The JUnit file is whole from the start, so that a job which is killed leaves
-        neither an earlier job's file nor one that has only the scenarios that passed."""
+        """Surrounds the whole series.
+
+        The JUnit file lists every scenario from the start, so that a job which is killed leaves neither an
+        earlier job's file nor one that has only the scenarios that passed.
+        """
         self.check()
         self._write_junit()
         try:
@@ -118,26 +121,26 @@ class SeriesPapers(Papers):
     def _begin(self, scenario: str) -> None:
         """`of_all` has done that."""
 
-    def _all(self) -> dict[str, _Outcome]:
-        return {name: self._outcomes.get(name, _Outcome(error=NOT_RUN)) for name in self.scenarios}
+    def _all(self) -> dict[str, _ScenarioResult]:
+        return {name: self._results.get(name, _ScenarioResult(error=NOT_RUN)) for name in self.scenarios}
 
     def _write_junit(self) -> None:
         if not self.junit:
             return
         documents = []
-        for name, outcome in self._all().items():
-            if outcome.verdict is not None:
-                documents.append(junit.of_verdict(outcome.verdict))
+        for name, result in self._all().items():
+            if result.verdict is not None:
+                documents.append(junit.of_verdict(result.verdict))
             else:
-                documents.append(junit.of_failure(name, outcome.error or "", datetime.now(UTC)))
+                documents.append(junit.of_failure(name, result.error or "", datetime.now(UTC)))
         _write(self.junit, junit.joined(documents))
 
     def _write_summary(self) -> None:
         if not self.summary:
             return
-        outcomes = self._all()
-        parts = [job_summary.overview({name: outcome.verdict for name, outcome in outcomes.items()})]
-        for name, (verdict, folder, page, error) in outcomes.items():
+        results = self._all()
+        parts = [job_summary.overview({name: result.verdict for name, result in results.items()})]
+        for name, (verdict, folder, page, error) in results.items():
             if verdict is not None:
                 parts.append(job_summary.of_verdict(verdict, folder, page, os.environ))
             else:
@@ -145,9 +148,9 @@ class SeriesPapers(Papers):
         _write(self.summary, "".join(parts).encode())
 
 
-def _entry(name: str, outcome: _Outcome) -> dict[str, object]:
-    folder = None if outcome.verdict is None else str(outcome.folder)
-    return {"name": name, "verdict": outcome.verdict, "folder": folder, "error": outcome.error}
+def _entry(name: str, result: _ScenarioResult) -> dict[str, object]:
+    folder = None if result.verdict is None else str(result.folder)
+    return {"name": name, "verdict": result.verdict, "folder": folder, "error": result.error}
 
 
 def _is_appended_to(path: Path) -> bool:
