@@ -3,6 +3,7 @@
 import itertools
 import os
 from collections import deque
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
@@ -49,49 +50,90 @@ def left_behind(parcel: Parcel, found: Found, file: Path, cwd: Path, root: Path)
 def _around(parcel: Parcel, found: Found, file: Path, cwd: Path) -> dict[Path, Reason]:
     """Returns the other files, nearest first, and the folders whose files are not all among them.
 
-    A home folder is not listed: the names there are private, and have nothing to do with the load. Of a
-    further folder that the code's paths only reach, just the entries are listed.
+    Of a further folder that the code's paths only reach, just the entries are listed.
     """
-    starts = [file.parent, *([cwd] if file.is_relative_to(cwd) else []), project_of(file.parent)]
-    starts += sorted(each for each in found.far.named if _is_listed(parcel, each, file))
-    whole = [each for each in starts if each is not None and not is_general(each)]
+    whole = _folders_to_list_whole(parcel, found, file, cwd)
     flat = [
         each
         for each in sorted(found.far.reached)
         if not any(map(each.is_relative_to, whole)) and _is_listed(parcel, each, file)
     ]
-    waiting = deque(dict.fromkeys([*whole, *flat]))
-    on_the_way = {folder for each in (file, *waiting) for folder in each.parents}
-    seen = set(waiting)
-    files: dict[Path, Reason] = {}
-    folders: dict[Path, Reason] = {}
-    while waiting:
-        folder = waiting.popleft()
-        is_full = len(files) + len(seen) > MOST_NAMES
-        paths = [] if is_full else _entries(folder)
-        if (is_full or len(paths) > MOST_IN_A_FOLDER) and not (folder in flat and folder in on_the_way):
-            folders[folder] = Reason.UNNAMED
-        for path in paths[:MOST_IN_A_FOLDER]:
-            if path in seen or path in parcel.contents or path in parcel.withheld or parcel.is_excluded(path):
-                continue
-            if os.path.isfile(path):
-                files[path] = parcel.why_left(path)
-            elif os.path.isdir(path):
-                seen.add(path)
-                reason = Reason.LINK if os.path.islink(path) else why_not_by_name(path, folder)
-                if folder in flat and path in on_the_way:
-                    continue
-                if reason is None and folder in flat:
-                    folders[path] = Reason.UNNAMED
-                elif reason is None:
-                    waiting.append(path)
-                elif reason not in OF_NO_LOAD:
-                    folders[path] = reason
-    left = dict(itertools.islice(folders.items(), MOST_IN_A_FOLDER)) | files
+    listing = _Listing(parcel, file, whole, flat)
+    listing.run()
+    left = dict(itertools.islice(listing.folders.items(), MOST_IN_A_FOLDER)) | listing.files
     for path, reason in left.items():
         if reason is Reason.UNNAMED and not path.is_relative_to(found.project):
             left[path] = Reason.OUTSIDE
     return left
+
+
+def _folders_to_list_whole(parcel: Parcel, found: Found, file: Path, cwd: Path) -> list[Path]:
+    """Returns the folders that are listed with their subfolders, the Locust file's own first.
+
+    A home folder is not among them: the names there are private, and have nothing to do with the load.
+    """
+    folders = [file.parent]
+    if file.is_relative_to(cwd):
+        folders.append(cwd)
+    if project := project_of(file.parent):
+        folders.append(project)
+    folders += sorted(each for each in found.far.named if _is_listed(parcel, each, file))
+    return [each for each in folders if not is_general(each)]
+
+
+class _Listing:
+    """Lists, breadth first, the folders `whole` with their subfolders and the folders `flat` without."""
+
+    def __init__(self, parcel: Parcel, file: Path, whole: Sequence[Path], flat: Sequence[Path]) -> None:
+        self._parcel = parcel
+        self._flat = flat
+        self._waiting = deque(dict.fromkeys([*whole, *flat]))
+        self._seen = set(self._waiting)
+        self._ancestors = {folder for each in (file, *self._waiting) for folder in each.parents}
+        """The folders above the Locust file or above a listed folder."""
+        self.files: dict[Path, Reason] = {}
+        """Those that are not sent."""
+        self.folders: dict[Path, Reason] = {}
+        """Those whose files are not all in `files`."""
+
+    def run(self) -> None:
+        while self._waiting:
+            self._list(self._waiting.popleft())
+
+    def _list(self, folder: Path) -> None:
+        is_full = len(self.files) + len(self._seen) > MOST_NAMES
+        paths = [] if is_full else _entries(folder)
+        is_incomplete = is_full or len(paths) > MOST_IN_A_FOLDER
+        if is_incomplete and not (folder in self._flat and folder in self._ancestors):
+            self.folders[folder] = Reason.UNNAMED
+        for path in paths[:MOST_IN_A_FOLDER]:
+            if self._is_accounted_for(path):
+                continue
+            if os.path.isfile(path):
+                self.files[path] = self._parcel.why_left(path)
+            elif os.path.isdir(path):
+                self._add_subfolder(path, folder)
+
+    def _is_accounted_for(self, path: Path) -> bool:
+        parcel = self._parcel
+        return (
+            path in self._seen
+            or path in parcel.contents
+            or path in parcel.withheld
+            or parcel.is_excluded(path)
+        )
+
+    def _add_subfolder(self, path: Path, parent: Path) -> None:
+        self._seen.add(path)
+        if parent in self._flat and path in self._ancestors:
+            return
+        reason = Reason.LINK if os.path.islink(path) else why_not_by_name(path, parent)
+        if reason is None and parent in self._flat:
+            self.folders[path] = Reason.UNNAMED
+        elif reason is None:
+            self._waiting.append(path)
+        elif reason not in OF_NO_LOAD:
+            self.folders[path] = reason
 
 
 def _is_listed(parcel: Parcel, folder: Path, file: Path) -> bool:

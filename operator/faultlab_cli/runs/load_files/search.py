@@ -203,13 +203,16 @@ class Search:
         return bool(files)
 
     def _find_files(self, texts: list[tuple[str, Path]]) -> None:
-        """Each text comes with the folder of its module."""
-        usable = [(text, at) for text, at in texts if text.strip() and "\n" not in text and "://" not in text]
-        names = [(_without_unknown_start(text), text, at) for text, at in dict.fromkeys(usable)]
-        for name, _, at in names:
+        """Finds the files and folders that these texts name. Each text comes with its module's folder."""
+        names = []
+        for text, at in dict.fromkeys(texts):
+            if not _may_be_a_path(text):
+                continue
+            name = _without_unknown_start(text)
             if name in _MARKERS:
                 self._find_marker(name, at)
-        names = [(name, text, at) for name, text, at in names if name not in _HIDDEN_MARKERS]
+            if name not in _HIDDEN_MARKERS:
+                names.append((name, text, at))
         for name, text, at in names:
             self._note_folders(name, text, at)
         # The code may join any name to any folder that it names, or to that of one of its modules.
@@ -222,11 +225,16 @@ class Search:
                 or self._find_file(name, [at, *places], counts=False)
             ):
                 continue
-            if re.fullmatch(r"\.\w+", name) and self._uses(_LISTS):
-                # Code that lists its own folder picks its files by their ending.
-                name = f"**/{UNKNOWN}{name}" if self._uses({"walk"}) else UNKNOWN + name
-            if UNKNOWN in name or is_pattern(name):
-                self._find_pattern(name, [*self._starts, at, *(unknown_starts if has_unknown_start else ())])
+            if pattern := self._as_pattern(name):
+                further = unknown_starts if has_unknown_start else []
+                self._find_pattern(pattern, [*self._starts, at, *further])
+
+    def _as_pattern(self, name: str) -> str | None:
+        """Returns the pattern of the files that a name stands for; None if it names a single file."""
+        if re.fullmatch(r"\.\w+", name) and self._uses(_LISTS):
+            # Code that lists its own folder picks its files by their ending.
+            return f"**/{UNKNOWN}{name}" if self._uses({"walk"}) else UNKNOWN + name
+        return name if UNKNOWN in name or is_pattern(name) else None
 
     def _find_marker(self, name: str, at: Path) -> None:
         """Finds the nearest one above a module. The code may join any name to that folder."""
@@ -267,7 +275,10 @@ class Search:
         return [each for each in folders if each.is_relative_to(self._top) and os.path.isdir(each)]
 
     def _find_file(self, text: str, starts: list[Path], *, counts: bool) -> bool:
-        """`counts`: whether the place where it is found tells the working directory."""
+        """Looks for the file in each of `starts`, and returns whether any has it.
+
+        With `counts`, a file that only one of them has is evidence for the code's working directory.
+        """
         is_relative = not text.startswith("/")
         hits = [start for start in starts if os.path.isfile(normal(start / text))]
         for start in hits:
@@ -371,6 +382,10 @@ class Search:
                     self._found.likely[named] = [named]
                     if start in self._only_at and start != file.parent:
                         self._only_at[start].add(word)
+
+
+def _may_be_a_path(text: str) -> bool:
+    return bool(text.strip()) and "\n" not in text and "://" not in text
 
 
 def _without_unknown_start(text: str) -> str:
