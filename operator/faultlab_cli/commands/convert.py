@@ -1,6 +1,6 @@
 """`faultlab convert`: turns other tools' manifests into the lab's."""
 
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -8,6 +8,10 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.lazy_commands import PLAIN
 from faultlab_cli.terminal.documents import to_yaml
 from faultlab_cli.terminal.escaping import escape_controls
+
+if TYPE_CHECKING:
+    from faultlab_cli.convert.chaos_mesh import Conversion, Converter
+    from faultlab_cli.witness.sources import Found
 
 app = typer.Typer(no_args_is_help=True, **PLAIN)
 
@@ -39,8 +43,7 @@ def chaos_mesh(
 
     Exits 0 if everything was converted, 1 if a manifest or step has no equivalent, and 2 for invalid input.
     """
-    from faultlab_cli.convert.chaos_mesh import Conversion, Converter
-    from faultlab_cli.convert.draft import NoEquivalent
+    from faultlab_cli.convert.chaos_mesh import Converter
     from faultlab_cli.witness.sources import Skipped, read_sources
 
     sources = [each for file in files for each in read_sources(file)]
@@ -52,15 +55,8 @@ def chaos_mesh(
             complete = complete and not found.has_experiments
             typer.echo(escape_controls(str(found)), err=True)
             continue
-        metadata = found.document.get("metadata") or {}
-        own_name = metadata.get("name") or metadata.get("generateName") or f"in {found.source}"
-        name = f"{found.document.get('kind') or 'manifest'} {own_name}"
-        try:
-            conversion = converter.convert(found.document)
-        except NoEquivalent as reason:
-            conversion = Conversion([], [f"not converted: {reason}"], complete=False)
-        except CliError as error:
-            raise CliError(f"{found.source}: {name}: {error}") from error
+        title = _title(found)
+        conversion = _converted(converter, found, title)
         for identity in map(_identity, conversion.manifests):
             if identity in identities:
                 conversion.notes.append(
@@ -70,7 +66,7 @@ def chaos_mesh(
         results += conversion.manifests
         complete = complete and conversion.complete
         for note in conversion.notes:
-            typer.echo(escape_controls(f"{name}: {note}"), err=True)
+            typer.echo(escape_controls(f"{title}: {note}"), err=True)
     if all(isinstance(each, Skipped) for each in sources):
         raise CliError(f"found no manifest in {', '.join(files)}")
     typer.echo("---\n".join(map(to_yaml, results)), nl=False)
@@ -79,6 +75,26 @@ def chaos_mesh(
             "Faults act only on a system's members: declare your pods with an ExistingSystem.", err=True
         )
     raise typer.Exit(0 if complete else 1)
+
+
+def _converted(converter: "Converter", found: "Found", title: str) -> "Conversion":
+    """Returns an empty conversion with the reason if the manifest has no equivalent. Raises CliError."""
+    from faultlab_cli.convert.chaos_mesh import Conversion
+    from faultlab_cli.convert.draft import NoEquivalent
+
+    try:
+        return converter.convert(found.document)
+    except NoEquivalent as reason:
+        return Conversion([], [f"not converted: {reason}"], complete=False)
+    except CliError as error:
+        raise CliError(f"{found.source}: {title}: {error}") from error
+
+
+def _title(found: "Found") -> str:
+    """Returns what messages call a manifest, such as `PodChaos kill-web`."""
+    metadata = found.document.get("metadata") or {}
+    name = metadata.get("name") or metadata.get("generateName") or f"in {found.source}"
+    return f"{found.document.get('kind') or 'manifest'} {name}"
 
 
 def _identity(fault: dict[str, Any]) -> tuple[str, str | None, str]:

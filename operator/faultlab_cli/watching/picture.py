@@ -27,7 +27,7 @@ MARKS: Final[dict[Condition, tuple[str, str]]] = {
     "unsure": ("░", "yellow"),
     "serves": ("─", "cyan"),
 }
-"""The first that was so in a slot is what it shows."""
+"""If a member was in several conditions during a slot, the slot shows the one that comes first here."""
 ACTIVE: Final = ("━", "magenta")
 SOME_FAILED: Final = ("·", "dim")
 """Some operations fail even in good runs: a compare-and-set finds another value, a full node refuses."""
@@ -57,7 +57,7 @@ class _Window(NamedTuple):
         return self.end_ms - self.slots * SLOT_MS
 
     def slot(self, at_ms: int) -> int:
-        """Also for what is before or after; then it is none of the columns'."""
+        """Returns the column of a time. For a time outside the window, the number is out of range."""
         return (at_ms - self.begin_ms) // SLOT_MS
 
 
@@ -206,32 +206,54 @@ def _lane(changes: Iterable[tuple[int, Condition]], window: _Window) -> Text:
 
 
 def _load_rows(load: Load, ticks: Iterable[tuple[int, Slice]], window: _Window) -> Iterator[_Row]:
-    kept = [(end_ms, counts) for end_ms, counts in ticks if end_ms > window.begin_ms]
-    ok = _by_slot(((end_ms, counts.ok) for end_ms, counts in kept), window)
-    top = max(ok, default=0) or 1
-    lane = "".join(BLOCKS[round(each / top * (len(BLOCKS) - 1))] if each else " " for each in ok)
+    """Yields a row for the load's throughput, and one for its failures if the window has any."""
+    shown = [(end_ms, counts) for end_ms, counts in ticks if end_ms > window.begin_ms]
+    ok = _by_slot(((end_ms, counts.ok) for end_ms, counts in shown), window)
+    failed = _by_slot(((end_ms, counts.fail) for end_ms, counts in shown), window)
+    unknown = _by_slot(((end_ms, counts.info) for end_ms, counts in shown), window)
+    latest = _last_second(shown) if load.phase == "running" else []
     name = counted(load.users, "client") if load.users else "load"
-    now = [c for end_ms, c in kept if load.phase == "running" and end_ms > kept[-1][0] - SLOT_MS]
-    if not now:
-        yield _Row(name, Text(load.phase, "dim"), Text(lane, "green"))
-    else:
-        answered = [counts for counts in now if counts.p50_ms is not None]
-        facts = Text(f"{sum(counts.ok for counts in now)}/s", "green")
-        if answered:
-            facts.append(f"  p50 {_ms(answered[-1].p50_ms)} p99 {_ms(answered[-1].p99_ms)} ms", "cyan")
-        yield _Row(name, facts, Text(lane, "green"))
-    failed = _by_slot(((end_ms, counts.fail) for end_ms, counts in kept), window)
-    unknown = _by_slot(((end_ms, counts.info) for end_ms, counts in kept), window)
+    facts = _throughput_facts(latest) if latest else Text(load.phase, "dim")
+    yield _Row(name, facts, _throughput_lane(ok))
     if any(failed) or any(unknown):
-        marks = Text.assemble(*map(_mark, ok, failed, unknown))
-        fail, info = sum(counts.fail for counts in now), sum(counts.info for counts in now)
-        yield _Row("failures", Text(f"{fail} failed/s  {info} unknown/s", "red" if info else ""), marks)
+        yield _Row("failures", _failure_facts(latest), Text.assemble(*map(_mark, ok, failed, unknown)))
+
+
+def _last_second(ticks: Sequence[tuple[int, Slice]]) -> list[Slice]:
+    """Returns the counts of the second that ends with the last tick."""
+    if not ticks:
+        return []
+    last_end_ms, _ = ticks[-1]
+    return [counts for end_ms, counts in ticks if end_ms > last_end_ms - SLOT_MS]
+
+
+def _throughput_facts(second: Sequence[Slice]) -> Text:
+    facts = Text(f"{sum(counts.ok for counts in second)}/s", "green")
+    answered = [counts for counts in second if counts.p50_ms is not None]
+    if answered:
+        facts.append(f"  p50 {_ms(answered[-1].p50_ms)} p99 {_ms(answered[-1].p99_ms)} ms", "cyan")
+    return facts
+
+
+def _throughput_lane(ok: Sequence[int]) -> Text:
+    """Returns a bar for each slot, scaled so that the busiest slot gets the tallest."""
+    top = max(ok, default=0) or 1
+    bars = "".join(BLOCKS[round(each / top * (len(BLOCKS) - 1))] if each else " " for each in ok)
+    return Text(bars, "green")
+
+
+def _failure_facts(second: Sequence[Slice]) -> Text:
+    failed = sum(counts.fail for counts in second)
+    unknown = sum(counts.info for counts in second)
+    return Text(f"{failed} failed/s  {unknown} unknown/s", "red" if unknown else "")
 
 
 def _mark(ok: int, failed: int, unknown: int) -> tuple[str, str] | str:
     if unknown:
         return UNKNOWN
-    return " " if not failed else MOST_FAILED if failed > ok else SOME_FAILED
+    if not failed:
+        return " "
+    return MOST_FAILED if failed > ok else SOME_FAILED
 
 
 def _by_slot(counts: Iterable[tuple[int, int]], window: _Window) -> list[int]:

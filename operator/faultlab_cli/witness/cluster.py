@@ -41,6 +41,18 @@ def locate(pod: Document, container: str | None = None) -> PodAt:
     raise AgentError(f"pod {name} has no started container {container}")
 
 
+def _meets_other_criteria(pod: Document, selector: Selector) -> bool:
+    """Whether the pod has the label expressions, annotations and phase that the selector asks for."""
+    labels = pod["metadata"].get("labels") or {}
+    annotations = pod["metadata"].get("annotations") or {}
+    phases = selector.pod_phase_selectors or ("Pending", "Running")
+    return (
+        all(each.holds(labels) for each in selector.expression_selectors)
+        and selector.annotation_selectors.items() <= annotations.items()
+        and pod.get("status", {}).get("phase") in phases
+    )
+
+
 class Cluster(ExitStack):
     """A context manager. Methods raise CliError; `post` raises AgentError for a failure on one node."""
 
@@ -60,7 +72,7 @@ class Cluster(ExitStack):
         return self._kube.find(self._kube.resource("pods").path(namespace, name))
 
     def select(self, selector: Selector, default_namespace: str) -> list[Document]:
-        """As in Chaos Mesh, pods given by name override all other criteria."""
+        """Returns the selected pods. As in Chaos Mesh, pods given by name override all other criteria."""
         if selector.pods:
             named = (self.pod(namespace, name) for namespace, some in selector.pods.items() for name in some)
             return [pod for pod in named if pod is not None]
@@ -71,14 +83,10 @@ class Cluster(ExitStack):
         for namespace in selector.namespaces or (default_namespace,):
             self._check_namespace(namespace)
             pods += self._list("pods", namespace, selector.label_selectors, selector.field_selectors)
-        return [
-            pod
-            for pod in pods
-            if all(each.holds(pod["metadata"].get("labels") or {}) for each in selector.expression_selectors)
-            and selector.annotation_selectors.items() <= (pod["metadata"].get("annotations") or {}).items()
-            and pod.get("status", {}).get("phase") in (selector.pod_phase_selectors or ("Pending", "Running"))
-            and (pod["spec"].get("nodeName") in nodes or not (nodes or selector.node_selectors))
-        ]
+        pods = [pod for pod in pods if _meets_other_criteria(pod, selector)]
+        if nodes or selector.node_selectors:
+            return [pod for pod in pods if pod["spec"].get("nodeName") in nodes]
+        return pods
 
     def controller(self, pod: Document) -> Document | None:
         """The object that has created the pod; None if there is none, or if it cannot be read."""

@@ -36,7 +36,7 @@ _USAGE: Final = "give two pods, files with Chaos Mesh manifests, or an applied o
 
 
 class Request(NamedTuple):
-    """Has one of `pods`, `applied` and `manifests`."""
+    """What to measure: a link between two `pods`, an `applied` experiment, or those of some `manifests`."""
 
     claim: LinkClaim
     port: int | None
@@ -56,25 +56,32 @@ class Request(NamedTuple):
         step: str | None = None,
         since: str | None = None,
     ) -> Self:
+        """Reads the command's arguments. Raises CliError."""
         began = None if since is None else _moment(since)
         several_files = len(what) > 1 and all(Path(each).suffix in SUFFIXES for each in what)
-        if (step or since) and len(what) == 2 and not several_files:
-            raise CliError("--step and --since belong to a manifest, not to two pods")
         if len(what) == 2 and not several_files:
+            if step or since:
+                raise CliError("--step and --since belong to a manifest, not to two pods")
             return cls(claim, port, lookups, pods=what)
         if not all(what) or (len(what) > 2 and not several_files):
             raise CliError(_USAGE)
         if any(claim):
             raise CliError("options such as --delay need two pods; a manifest states its own claim")
-        if what[0] != "-" and not Path(what[0]).exists():
-            given, _, name = what[0].partition("/")
-            kind = next((each for each in ACTIONS if each.lower() == given.lower()), None)
-            if kind is None or not name:
-                raise CliError(f"there is no file {what[0]}: {_USAGE}")
-            if step:
-                raise CliError("--step needs a file with a Workflow")
-            return cls(claim, port, lookups, applied=(kind, name), since=began)
-        return cls(claim, port, lookups, manifests=_read_experiments(what, step), since=began)
+        if what[0] == "-" or Path(what[0]).exists():
+            return cls(claim, port, lookups, manifests=_read_experiments(what, step), since=began)
+        applied = _kind_and_name(what[0])
+        if step:
+            raise CliError("--step needs a file with a Workflow")
+        return cls(claim, port, lookups, applied=applied, since=began)
+
+
+def _kind_and_name(argument: str) -> tuple[str, str]:
+    """Reads an argument that names no file as KIND/NAME. Raises CliError."""
+    given, _, name = argument.partition("/")
+    kind = next((each for each in ACTIONS if each.lower() == given.lower()), None)
+    if kind is None or not name:
+        raise CliError(f"there is no file {argument}: {_USAGE}")
+    return kind, name
 
 
 def _moment(text: str) -> datetime:
@@ -90,7 +97,7 @@ def _moment(text: str) -> datetime:
 
 
 def _read_experiments(files: Sequence[str], step: str | None) -> list[Experiment]:
-    """Says which files and which of Chaos Mesh's manifests it leaves out: the verdict does not cover them."""
+    """Returns the files' experiments, and prints what it leaves out, which the verdict does not cover."""
     experiments = []
     for found in (each for file in files for each in read_sources(file)):
         if isinstance(found, Skipped):
