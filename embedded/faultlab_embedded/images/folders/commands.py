@@ -127,40 +127,57 @@ def _without_empty_extra_indexes(shell: Shell, command: str) -> str:
 
 
 def _apply_program(shell: Shell, words: Sequence[str]) -> bool:
+    """Applies a program with its arguments, and returns whether it was understood."""
     stage, program = shell.stage, posixpath.basename(words[0])
     arguments = [each for each in words[1:] if each]
     line = " ".join([program, *arguments, ""])
-    operands = [shell.path(each) for each in arguments if not each.startswith("-")]
     if pip := _PIP.match(line):
-        rest = words[words.index(pip[2]) + 1 :] if pip[2] in words else None
-        if rest is None:
-            return False
-        if pip[2] == "config":
-            return _configure_pip(shell, rest)
-        if pip[2] == "uninstall":
-            return installs.uninstall(shell, rest)
-        return installs.add(shell, rest, by_uv=bool(pip[1]), only_builds=pip[2] != "install")
+        return _apply_pip(shell, words, subcommand=pip[2], by_uv=bool(pip[1]))
     if venv := _VENV.match(line):
-        paths = [each for each in arguments[venv[0].count(" ") - 1 :] if not each.startswith("-")]
-        path = shell.path(paths[-1] if paths else ".venv")
-        if any(subtree(stage.files, path).values()):
-            return False  # The environment would hide those files.
-        stage.environments.append(path)
-        for directory in base_image.of_environment(path, stage.python):
-            stage.add_directory(directory)
-    elif program == "cd" and operands:
-        shell.directory = operands[0]
+        own_words = len(venv[0].split()) - 1  # Such as `-m venv`, which follow the program.
+        return _make_environment(shell, _operands(arguments[own_words:]))
+    operands = _operands(arguments)
+    if program == "cd" and operands:
+        shell.directory = shell.path(operands[0])
     elif program == "mkdir" or (program == "install" and "-d" in arguments):
         for path in _new_directories(shell, arguments):
             put(stage.files, path, None)
     elif program == "chmod" and operands:
-        _chmod(shell, next(each for each in arguments if not each.startswith("-")), operands[1:])
+        _chmod(shell, mode=operands[0], patterns=operands[1:])
     elif program in ("useradd", "adduser") and arguments:
         _add_user(shell, arguments, line)
     elif program in (".", "source"):
         return line.endswith("/bin/activate ")
     else:
         return program in _WITHOUT_EFFECT
+    return True
+
+
+def _operands(arguments: Sequence[str]) -> list[str]:
+    return [each for each in arguments if not each.startswith("-")]
+
+
+def _apply_pip(shell: Shell, words: Sequence[str], *, subcommand: str, by_uv: bool) -> bool:
+    """Returns whether the command was understood."""
+    if subcommand not in words:
+        return False
+    arguments = words[words.index(subcommand) + 1 :]
+    if subcommand == "config":
+        return _configure_pip(shell, arguments)
+    if subcommand == "uninstall":
+        return installs.uninstall(shell, arguments)
+    return installs.add(shell, arguments, by_uv=by_uv, only_builds=subcommand != "install")
+
+
+def _make_environment(shell: Shell, operands: Sequence[str]) -> bool:
+    """Adds a virtual environment to the stage. Returns False if it would hide files of the image."""
+    stage = shell.stage
+    path = shell.path(operands[-1] if operands else ".venv")
+    if any(subtree(stage.files, path).values()):
+        return False
+    stage.environments.append(path)
+    for directory in base_image.of_environment(path, stage.python):
+        stage.add_directory(directory)
     return True
 
 
@@ -189,7 +206,7 @@ def _chmod(shell: Shell, mode: str, patterns: Sequence[str]) -> None:
     if not re.search(r"[+=][rw]*x|^\d?[1357]\d\d$", mode):
         return
     for pattern in patterns:
-        for top, tree in matching(shell.stage.files, pattern).items():
+        for top, tree in matching(shell.stage.files, shell.path(pattern)).items():
             for path, file in tree.items():
                 shell.stage.files[top + path] = file._replace(executable=True) if file else None
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from faultlab_embedded.images.build import Progress
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.folders import files, indexes
-from faultlab_embedded.images.folders.indexes import EXTRA, LINKS, MAIN, NO_INDEX, TRUSTED
+from faultlab_embedded.images.folders.indexes import EXTRA, LINKS, MAIN, NO_INDEX, TRUSTED, Option
 from faultlab_embedded.images.folders.requirements import VARIABLE
 from faultlab_embedded.images.folders.stage import Install
 
@@ -78,15 +78,7 @@ def _check_extra_sources(
     pip passes over one that is down or wants a login, and takes the package from another. So each is asked
     first for a version that cannot exist.
     """
-    known = os.environ | dict(variables)
-    sources = [
-        (option, VARIABLE.sub(lambda name: known.get(name[1]) or name[0], value))
-        for option, value in install.sources
-    ]
-    main = [each for each in sources if each[0] == MAIN][-1:]
-    others = [each for each in sources if each[0] in (EXTRA, LINKS)]
-    if any(option == NO_INDEX for option, _ in sources) or not others:
-        return
+    sources = _with_variables_expanded(install.sources, os.environ | dict(variables))
     trusted = [word for each in sources if each[0] == TRUSTED for word in each]
     alone = {
         **variables,
@@ -95,27 +87,47 @@ def _check_extra_sources(
         "PIP_FIND_LINKS": " ",
         "PIP_QUIET": "0",
     }
-    for option, address in dict.fromkeys([*main, *others]):
-        if indexes.PYPI.match(address):
-            continue
+    for option, address in _sources_to_check(sources):
         source = (NO_INDEX, LINKS, address) if option == LINKS else (MAIN, address)
         ended = _execute([*pip, "-vv", "--retries=1", *trusted, *source, "pip<0"], root, alone)
-        passed_over = _PASSED_OVER.search((ended.stdout + ended.stderr).decode(errors="replace"))
-        if not passed_over:
-            continue
-        status = re.match(r"\d{3}\b", passed_over[1] or "")
-        # That is how an index says that it lacks a package; one on S3 says 403.
-        if option != LINKS and status and status[0] in ("403", "404"):
-            continue
-        if status:
-            reason = f"answers with status {status[0]}"
-        else:
-            reason = "is not a URL that pip trusts" if passed_over[2] else "cannot be reached"
-        host = re.sub(r"^(\w+://[^/?]*).*", r"\1", re.sub(r"(?<=://).*@", "", address))
-        raise ImageError(
-            f"the package index at {host} {reason}, and pip would take its packages from another index. "
-            "Check its address, and give its login in ~/.netrc or with --build-arg"
-        )
+        output = (ended.stdout + ended.stderr).decode(errors="replace")
+        if reason := _why_passed_over(output, is_index=option != LINKS):
+            host = re.sub(r"^(\w+://[^/?]*).*", r"\1", re.sub(r"(?<=://).*@", "", address))
+            raise ImageError(
+                f"the package index at {host} {reason}, and pip would take its packages from another index. "
+                "Check its address, and give its login in ~/.netrc or with --build-arg"
+            )
+
+
+def _with_variables_expanded(sources: Sequence[Option], variables: Mapping[str, str]) -> list[Option]:
+    """Replaces each `${NAME}` whose variable has a value, as pip does in a requirements file."""
+    return [
+        (option, VARIABLE.sub(lambda name: variables.get(name[1]) or name[0], value))
+        for option, value in sources
+    ]
+
+
+def _sources_to_check(sources: Sequence[Option]) -> list[Option]:
+    """Returns the indexes and pages of links except PyPI; none if pip has only the main index to ask."""
+    others = [each for each in sources if each[0] in (EXTRA, LINKS)]
+    if any(option == NO_INDEX for option, _ in sources) or not others:
+        return []
+    main = [each for each in sources if each[0] == MAIN][-1:]  # The last one given replaces the others.
+    return [each for each in dict.fromkeys([*main, *others]) if not indexes.PYPI.match(each[1])]
+
+
+def _why_passed_over(output: str, *, is_index: bool) -> str:
+    """Returns why pip did without a source, from the output of `pip install -vv`; empty if it answered."""
+    passed_over = _PASSED_OVER.search(output)
+    if not passed_over:
+        return ""
+    status = re.match(r"\d{3}\b", passed_over[1] or "")
+    if not status:
+        return "is not a URL that pip trusts" if passed_over[2] else "cannot be reached"
+    # That is how an index says that it lacks a package; one on S3 says 403.
+    if is_index and status[0] in ("403", "404"):
+        return ""
+    return f"answers with status {status[0]}"
 
 
 def _relocate(staging: Path, final: Path) -> None:

@@ -130,14 +130,8 @@ class _Reader:
         """By name and by number."""
 
     def apply(self, instruction: Instruction) -> None:
+        self._check(instruction)
         stage, keyword, text = self._stage, instruction.keyword, instruction.text
-        if not re.fullmatch(r"\w{1,40}", keyword):
-            # The line is not quoted, since it may be the rest of a command with a password.
-            raise ValueError("expected an instruction; the line before may lack its backslash")
-        if stage is self._preamble and keyword not in ("ARG", "FROM"):
-            raise ValueError(f"expected FROM, not {keyword}")
-        if not text:
-            raise ValueError(f"{keyword} needs an argument")
         if keyword == "FROM":
             self._begin(instruction)
         elif keyword == "ARG":
@@ -165,9 +159,7 @@ class _Reader:
         elif keyword == "STOPSIGNAL":
             stage.stop_signal = _signal_name(dockerfile.word(text, stage.variables))
         elif keyword == "VOLUME":
-            stage.volumes += [absolute("/", path) for path in self._paths(instruction) if path.strip("/")]
-            for path in stage.volumes:
-                stage.add_directory(path)
+            self._add_volumes(instruction)
         elif keyword == "ONBUILD":
             self._skip_and_search("ONBUILD", instruction)
         elif keyword not in _NOT_FOR_KUBERNETES:
@@ -197,6 +189,16 @@ class _Reader:
         ]
         stage.skipped = list(dict.fromkeys(stage.skipped))
         return stage
+
+    def _check(self, instruction: Instruction) -> None:
+        keyword = instruction.keyword
+        if not re.fullmatch(r"\w{1,40}", keyword):
+            # The line is not quoted, since it may be the rest of a command with a password.
+            raise ValueError("expected an instruction; the line before may lack its backslash")
+        if self._stage is self._preamble and keyword not in ("ARG", "FROM"):
+            raise ValueError(f"expected FROM, not {keyword}")
+        if not instruction.text:
+            raise ValueError(f"{keyword} needs an argument")
 
     def _skip(self, what: str, instruction: Instruction) -> None:
         self._stage.skipped.append(f"{what} (line {instruction.line})")
@@ -265,6 +267,12 @@ class _Reader:
             return dockerfile.words(instruction.text, variables)
         return [dockerfile.word(each, variables) for each in words]
 
+    def _add_volumes(self, instruction: Instruction) -> None:
+        stage = self._stage
+        stage.volumes += [absolute("/", path) for path in self._paths(instruction) if path.strip("/")]
+        for path in stage.volumes:
+            stage.add_directory(path)
+
     def _run(self, instruction: Instruction) -> None:
         stage, words = self._stage, instruction.exec_form()
         script = instruction.text if words is None else shlex.join(words)
@@ -307,16 +315,8 @@ class _Reader:
         *sources, destination = paths
         target = absolute(stage.working_dir, destination)
         origin = dockerfile.word(options.get("from", ""), stage.variables).lower()
-        if (
-            instruction.heredoc is not None
-            and target.endswith("/pip.conf")
-            and "$" not in instruction.heredoc
-        ):
-            stage.written[target] = instruction.heredoc
-            return
         if instruction.heredoc is not None or (origin and origin not in self.stages):
-            stage.add_directory(target if destination.endswith("/") else posixpath.dirname(target))
-            self._skip_and_search(f"{keyword} to {target}", instruction)
+            self._copy_heredoc_or_image(instruction, target, into_directory=destination.endswith("/"))
             return
         for option in sorted(options.keys() - {"from", "chown", "chmod", "link"}):
             self._skip(f"the option --{option} of {keyword}", instruction)
@@ -325,24 +325,52 @@ class _Reader:
             or stage.is_directory(target)
             or len(sources) > 1
         )
-        executable = re.search(r"x|^\d?[1357]\d\d$", options.get("chmod", ""))
+        executable = re.search(r"x|^\d?[1357]\d\d$", options.get("chmod", "")) is not None
         for source in sources:
-            if keyword == "ADD" and ("://" in source or source.endswith(_ARCHIVES)):
-                self._skip_and_search(f"ADD to {target}", instruction)
-                continue
-            found = self._from_stage(self.stages[origin], source, target) if origin else self._own(source)
-            if origin and not found and not self.stages[origin].has_written(absolute("/", source)):
-                # It comes from that stage's base image, or from a command that was left out.
-                self._search(f"{keyword} to {target}", instruction)
+            found = self._files_to_copy(instruction, source, origin, target)
             for top, tree in found.items():
-                name, is_file = posixpath.basename(top), tree.get("") is not None
-                place = absolute(target, name) if is_file and (into_directory or len(found) > 1) else target
-                for path, file in tree.items():
-                    file = file._replace(executable=True) if file and executable else file
-                    put(stage.files, absolute("/", place + path), file)
-                    stage.written.pop(absolute("/", place + path), None)
-                    if file and is_file and place == target:
-                        self._renamed[target] = (name, file)
+                self._place(
+                    posixpath.basename(top),
+                    _made_executable(tree) if executable else tree,
+                    target,
+                    into_directory=into_directory or len(found) > 1,
+                )
+
+    def _copy_heredoc_or_image(self, instruction: Instruction, target: str, *, into_directory: bool) -> None:
+        """Leaves the instruction out, unless it writes a pip.conf whose text is known."""
+        heredoc = instruction.heredoc
+        if heredoc is not None and target.endswith("/pip.conf") and "$" not in heredoc:
+            self._stage.written[target] = heredoc
+            return
+        self._stage.add_directory(target if into_directory else posixpath.dirname(target))
+        self._skip_and_search(f"{instruction.keyword} to {target}", instruction)
+
+    def _files_to_copy(
+        self, instruction: Instruction, source: str, origin: str, target: str
+    ) -> Mapping[str, Tree]:
+        """Returns what `source` matches in the stage `origin`, or in the folder if `origin` is empty."""
+        what = f"{instruction.keyword} to {target}"
+        if instruction.keyword == "ADD" and ("://" in source or source.endswith(_ARCHIVES)):
+            self._skip_and_search(what, instruction)
+            return {}
+        if not origin:
+            return self._own(source)
+        found = self._from_stage(self.stages[origin], source, target)
+        if not found and not self.stages[origin].has_written(absolute("/", source)):
+            # It comes from that stage's base image, or from a command that was left out.
+            self._search(what, instruction)
+        return found
+
+    def _place(self, name: str, tree: Tree, target: str, *, into_directory: bool) -> None:
+        """Puts a copied file, or the content of a copied directory, into the stage."""
+        is_file = tree.get("") is not None
+        place = absolute(target, name) if is_file and into_directory else target
+        for path, file in tree.items():
+            destination = absolute("/", place + path)
+            put(self._stage.files, destination, file)
+            self._stage.written.pop(destination, None)
+            if file and is_file and place == target:
+                self._renamed[target] = (name, file)
 
     def _correct_copies(self) -> None:
         """A base image may have directories that we do not know of. If the Dockerfile goes on to use the
@@ -361,7 +389,10 @@ class _Reader:
         return found
 
     def _from_stage(self, origin: Stage, source: str, target: str) -> Mapping[str, Tree]:
-        """What the stage did not copy itself is its packages, or the work of something that it skipped."""
+        """Returns the files of `origin` that `source` matches, and takes over that stage's packages.
+
+        Whatever else a real build would copy is those packages, or the work of a command that was left out.
+        """
         stage, source = self._stage, absolute("/", source)
         stage.inherit_packages(origin)
         for environment in subtree(dict.fromkeys(origin.environments), source):
@@ -373,6 +404,10 @@ class _Reader:
             place = place if place.endswith(".conf") else absolute(place, "pip.conf")
             stage.written[place] = origin.written[source.rstrip("/") + path]
         return matching(origin.files, source)
+
+
+def _made_executable(tree: Tree) -> Tree:
+    return {path: file._replace(executable=True) if file else None for path, file in tree.items()}
 
 
 def _assignments(text: str, variables: Mapping[str, str]) -> dict[str, str]:
