@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, NamedTuple
 
 from faultlab_embedded.controllers import adoption, pods
 from faultlab_embedded.controllers.replicaset import RESOURCE as REPLICA_SETS
@@ -26,6 +26,14 @@ _DESIRED = "deployment.kubernetes.io/desired-replicas"
 _MOST = "deployment.kubernetes.io/max-replicas"
 REVISION = "deployment.kubernetes.io/revision"
 _DEFAULT_HISTORY = 10
+
+
+class _State(NamedTuple):
+    """A condition without its type and times."""
+
+    status: str
+    reason: str
+    message: str
 
 
 def absolute(value: int | str | None, total: int, default: str, *, up: bool) -> int:
@@ -204,12 +212,11 @@ class DeploymentReconciler:
             for key in ("replicas", "readyReplicas", "availableReplicas")
         }
         counts["updatedReplicas"] = sum(int((s.get("status") or {}).get("replicas") or 0) for s in new)
-        wanted = _replicas(obj)
         every = sum(_replicas(s) for s in sets)
         counts["unavailableReplicas"] = max(0, every - counts["availableReplicas"])
         status: dict[str, Any] = {key: value for key, value in counts.items() if value}
         status["observedGeneration"] = obj["metadata"].get("generation", 1)
-        status["conditions"] = _conditions(obj, counts, wanted, new)
+        status["conditions"] = _conditions(obj, counts, new)
         pods.set_status(self._registry, RESOURCE, obj, status)
         return _progress_left_s(obj, status["conditions"][-1])
 
@@ -230,52 +237,66 @@ def _has_progressed(before: Object, counts: Mapping[str, int]) -> bool:
     return more or old_pods < before.get("replicas", 0) - before.get("updatedReplicas", 0)
 
 
-def _conditions(
-    obj: Object, counts: Mapping[str, int], wanted: int, new: Sequence[Object]
-) -> list[dict[str, Any]]:
+def _conditions(obj: Object, counts: Mapping[str, int], new: Sequence[Object]) -> list[dict[str, Any]]:
+    """Returns the conditions Available and Progressing. `new` has the template's ReplicaSet, if any."""
+    status = obj.get("status") or {}
+    before = {each["type"]: each for each in status.get("conditions") or ()}
+    last = before.get("Progressing", {})
+    what = f'ReplicaSet "{new[0]["metadata"]["name"]}"' if new else f'Deployment "{obj["metadata"]["name"]}"'
+    same_rollout = last.get("message", "").startswith(what)
+    moved = not same_rollout or _has_progressed(status, counts)
+    if obj["spec"].get("paused"):
+        progress = _State("Unknown", "DeploymentPaused", "Deployment is paused")
+    elif _is_rolled_out(obj, counts, last if same_rollout else {}):
+        progress = _State("True", "NewReplicaSetAvailable", f"{what} has successfully progressed.")
+    elif not moved and _is_overdue(obj, last):
+        progress = _State("False", "ProgressDeadlineExceeded", f"{what} has timed out progressing.")
+    else:
+        progress = _State("True", "ReplicaSetUpdated", f"{what} is progressing.")
+    # The deadline counts from lastUpdateTime, so each step of a rollout renews that.
+    renew = moved and progress.reason == "ReplicaSetUpdated"
+    return [
+        _condition("Available", _availability(obj, counts), before.get("Available", {})),
+        _condition("Progressing", progress, last, renew=renew),
+    ]
+
+
+def _availability(obj: Object, counts: Mapping[str, int]) -> _State:
+    wanted = _replicas(obj)
     rolling = (obj["spec"].get("strategy") or {}).get("rollingUpdate") or {}
     may_miss = absolute(rolling.get("maxUnavailable"), wanted, "25%", up=False)
-    what = f'ReplicaSet "{new[0]["metadata"]["name"]}"' if new else f'Deployment "{obj["metadata"]["name"]}"'
-    enough = counts["availableReplicas"] >= wanted - may_miss
-    done = counts["updatedReplicas"] == wanted == counts["availableReplicas"] == counts["replicas"]
-    minimum = (
-        ("True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
-        if enough
-        else ("False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.")
-    )
-    before = {c["type"]: c for c in (obj.get("status") or {}).get("conditions") or ()}
-    last = before.get("Progressing", {})
-    same_rollout = last.get("message", "").startswith(what)
-    moved = not same_rollout or _has_progressed(obj.get("status") or {}, counts)
-    left_s = _progress_left_s(obj, last)
-    overdue = last.get("reason") == "ProgressDeadlineExceeded" or (left_s is not None and left_s <= 0)
+    if counts["availableReplicas"] >= wanted - may_miss:
+        return _State("True", "MinimumReplicasAvailable", "Deployment has minimum availability.")
+    return _State("False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.")
+
+
+def _is_rolled_out(obj: Object, counts: Mapping[str, int], progressing: Object) -> bool:
+    """`progressing` is the last condition of this rollout; empty if the rollout is new."""
+    if counts["updatedReplicas"] != counts["replicas"]:
+        return False
     # A rollout that has ended does not begin again because one of its pods fails.
-    ended = same_rollout and last.get("reason") == "NewReplicaSetAvailable"
-    if obj["spec"].get("paused"):
-        progress = ("Unknown", "DeploymentPaused", "Deployment is paused")
-    elif done or (ended and counts["replicas"] == counts["updatedReplicas"]):
-        progress = ("True", "NewReplicaSetAvailable", f"{what} has successfully progressed.")
-    elif overdue and not moved:
-        progress = ("False", "ProgressDeadlineExceeded", f"{what} has timed out progressing.")
-    else:
-        progress = ("True", "ReplicaSetUpdated", f"{what} is progressing.")
-    conditions = []
-    for kind, (status, reason, message) in (("Available", minimum), ("Progressing", progress)):
-        old = before.get(kind, {})
-        same = old.get("status") == status
-        renewed = old.get("reason") != reason or (reason == "ReplicaSetUpdated" and moved)
-        updated = now() if renewed else old.get("lastUpdateTime", now())
-        conditions.append(
-            {
-                "type": kind,
-                "status": status,
-                "reason": reason,
-                "message": message,
-                "lastTransitionTime": old.get("lastTransitionTime", now()) if same else now(),
-                "lastUpdateTime": updated,
-            }
-        )
-    return conditions
+    if progressing.get("reason") == "NewReplicaSetAvailable":
+        return True
+    return counts["replicas"] == counts["availableReplicas"] == _replicas(obj)
+
+
+def _is_overdue(obj: Object, progressing: Object) -> bool:
+    left_s = _progress_left_s(obj, progressing)
+    return progressing.get("reason") == "ProgressDeadlineExceeded" or (left_s is not None and left_s <= 0)
+
+
+def _condition(kind: str, state: _State, old: Object, *, renew: bool = False) -> dict[str, Any]:
+    """Returns a condition. It keeps the times of the `old` one until its status or its reason changes."""
+    same_status = old.get("status") == state.status
+    same_reason = old.get("reason") == state.reason
+    return {
+        "type": kind,
+        "status": state.status,
+        "reason": state.reason,
+        "message": state.message,
+        "lastTransitionTime": old.get("lastTransitionTime", now()) if same_status else now(),
+        "lastUpdateTime": old.get("lastUpdateTime", now()) if same_reason and not renew else now(),
+    }
 
 
 def _surge(obj: Object) -> int:

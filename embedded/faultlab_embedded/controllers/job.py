@@ -22,7 +22,9 @@ _OWN_NAME = "kubernetes.io/job-controller"
 """A Job whose `managedBy` names another controller is left to that one."""
 
 
-class _Outcome(NamedTuple):
+class _Ending(NamedTuple):
+    """How a Job ends."""
+
     kind: str
     """The condition: Complete or Failed."""
     reason: str
@@ -83,36 +85,30 @@ class JobReconciler:
         return None
 
     def _advance(self, obj: Object, held: Sequence[Object], tally: Tally) -> float | None:
+        """Deletes and creates pods, writes the status, and returns the seconds until a back-off or the
+        deadline is over."""
         suspended = bool(obj["spec"].get("suspend"))
         # The deadline counts from the start time, which a suspended Job does not have.
         start_time = None if suspended else (obj.get("status") or {}).get("startTime") or now()
         active: list[Object] = [pod for pod in held if pods.is_active(pod)]
-        terminating = sum(pods.is_terminating(pod) and not pods.is_finished(pod) for pod in held)
-        outcome = _outcome(obj, tally, active, start_time)
-        kept = 0 if outcome or suspended else _parallelism(obj)
-        if outcome and outcome.kind == "Failed":
+        ending = _ending(obj, tally, active, start_time)
+        if ending and ending.kind == "Failed":
             tally.failed += len(active)
-        for pod in active[kept:]:
+        allowed = 0 if ending or suspended else _parallelism(obj)
+        active, surplus = active[:allowed], active[allowed:]
+        for pod in surplus:
             self._delete(obj, pod, tally)
-        terminating, active = terminating + len(active[kept:]), active[:kept]
+        terminating = _count_terminating(held) + len(surplus)
         backoff_left = _backoff_left(tally)
-        if kept and backoff_left is None:
+        if allowed and backoff_left is None:
             occupied = len(active) + (terminating if waits_for_termination(obj) else 0)
             active += self._create_missing(obj, occupied, tally.succeeded)
-        status: dict[str, Any] = {
+        status = {
             "ready": sum(map(pods.is_ready, active)),
             "terminating": terminating,
             "uncountedTerminatedPods": {},
+            **self._optional_status(obj, len(active), tally, start_time, ending),
         }
-        optional = {
-            "startTime": start_time,
-            "completionTime": now() if outcome and outcome.kind == "Complete" else None,
-            "conditions": self._conditions(obj, outcome),
-            "active": len(active),
-            "succeeded": tally.succeeded,
-            "failed": tally.failed,
-        }
-        status.update({key: value for key, value in optional.items() if value})
         pods.set_status(self._registry, RESOURCE, obj, status)
         waits = (backoff_left, _deadline_left(obj, start_time))
         return min((seconds for seconds in waits if seconds is not None), default=None)
@@ -122,12 +118,26 @@ class JobReconciler:
         self._registry.delete("pods", pod["metadata"]["namespace"], pod["metadata"]["name"])
         self._recorder.normal(obj, "SuccessfulDelete", f"Deleted pod: {pod['metadata']['name']}")
 
-    def _conditions(self, obj: Object, outcome: _Outcome | None) -> list[Object]:
+    def _optional_status(
+        self, obj: Object, active: int, tally: Tally, start_time: str | None, ending: _Ending | None
+    ) -> dict[str, Any]:
+        """Returns the fields of the status that Kubernetes leaves out while they are empty or zero."""
+        fields = {
+            "startTime": start_time,
+            "completionTime": now() if ending and ending.kind == "Complete" else None,
+            "conditions": self._conditions(obj, ending),
+            "active": active,
+            "succeeded": tally.succeeded,
+            "failed": tally.failed,
+        }
+        return {key: value for key, value in fields.items() if value}
+
+    def _conditions(self, obj: Object, ending: _Ending | None) -> list[Object]:
         """The Job's conditions from now on; each change is also recorded as an Event."""
         conditions = {each["type"]: each for each in (obj.get("status") or {}).get("conditions") or ()}
         suspended = bool(obj["spec"].get("suspend"))
-        if outcome:
-            kind, reason, message = outcome
+        if ending:
+            kind, reason, message = ending
             decided = "SuccessCriteriaMet" if kind == "Complete" else "FailureTarget"
             conditions |= {each: _condition(each, reason, message) for each in (decided, kind)}
             record = self._recorder.normal if kind == "Complete" else self._recorder.warning
@@ -167,21 +177,26 @@ def _parallelism(obj: Object) -> int:
     return int(obj["spec"].get("parallelism", 1))
 
 
-def _outcome(obj: Object, tally: Tally, active: Sequence[Object], start_time: str | None) -> _Outcome | None:
+def _count_terminating(held: Sequence[Object]) -> int:
+    return sum(pods.is_terminating(pod) and not pods.is_finished(pod) for pod in held)
+
+
+def _ending(obj: Object, tally: Tally, active: Sequence[Object], start_time: str | None) -> _Ending | None:
+    """Returns how the Job ends now; None if it goes on."""
     spec = obj["spec"]
     limit = int(spec.get("backoffLimit", _DEFAULT_BACKOFF_LIMIT))
     completions = spec.get("completions")
     if tally.fatal:
-        return _Outcome("Failed", "PodFailurePolicy", tally.fatal)
+        return _Ending("Failed", "PodFailurePolicy", tally.fatal)
     # Under OnFailure a pod does not fail: its containers are started again, and those tries count.
     retried = spec["template"]["spec"].get("restartPolicy") == "OnFailure"
     if tally.failed > limit or (retried and sum(map(restarts, active)) >= max(1, limit)):
-        return _Outcome("Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit")
+        return _Ending("Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit")
     if not active and tally.succeeded >= (1 if completions is None else int(completions)):
-        return _Outcome("Complete", "CompletionsReached", "Reached expected number of succeeded pods")
+        return _Ending("Complete", "CompletionsReached", "Reached expected number of succeeded pods")
     left = _deadline_left(obj, start_time)
     if left is not None and left <= 0:
-        return _Outcome("Failed", "DeadlineExceeded", "Job was active longer than specified deadline")
+        return _Ending("Failed", "DeadlineExceeded", "Job was active longer than specified deadline")
     return None
 
 

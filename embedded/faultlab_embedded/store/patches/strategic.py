@@ -31,14 +31,8 @@ def strategic_merge(target: Any, patch: Any, schema: Schema | None) -> Any:
         return {}
     if directive not in (None, "merge"):
         raise Unclassified(f"unknown patch type: {directive} in map: {go_value(patch)}")
-    result = dict(target) if isinstance(target, dict) else {}
-    if RETAIN_KEYS in patch:
-        keep = set(patch[RETAIN_KEYS])
-        result = {key: value for key, value in result.items() if key in keep}
-    for key, value in patch.items():
-        if key.startswith(DELETE_FROM):
-            field = key.removeprefix(DELETE_FROM)
-            result[field] = [item for item in result.get(field) or [] if item not in value]
+    live = target if isinstance(target, dict) else {}
+    result = _without_removed(live, patch)
     for key, value in patch.items():
         if key in _DIRECTIVES or key.startswith((DELETE_FROM, ELEMENT_ORDER)):
             continue
@@ -46,13 +40,27 @@ def strategic_merge(target: Any, patch: Any, schema: Schema | None) -> Any:
             result.pop(key, None)
         else:
             result[key] = _merge_field(result.get(key), value, _child(schema, key))
-    for key, order in patch.items():
-        if key.startswith(ELEMENT_ORDER):
-            field = key.removeprefix(ELEMENT_ORDER)
-            if isinstance(result.get(field), list):
-                live = target.get(field) if isinstance(target, dict) else None
-                result[field] = _ordered(result[field], order, live or [], _merge_key(_child(schema, field)))
+    for field, order in _list_directives(patch, ELEMENT_ORDER):
+        if isinstance(result.get(field), list):
+            merge_key = _merge_key(_child(schema, field))
+            result[field] = _ordered(result[field], order, live.get(field) or [], merge_key)
     return result
+
+
+def _without_removed(live: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
+    """Returns a copy of `live` without what `$retainKeys` and `$deleteFromPrimitiveList` remove."""
+    result = dict(live)
+    if RETAIN_KEYS in patch:
+        keep = set(patch[RETAIN_KEYS])
+        result = {key: value for key, value in result.items() if key in keep}
+    for field, deleted in _list_directives(patch, DELETE_FROM):
+        result[field] = [item for item in result.get(field) or [] if item not in deleted]
+    return result
+
+
+def _list_directives(patch: dict[str, Any], prefix: str) -> list[tuple[str, Any]]:
+    """Returns the field and the value of each directive that is written as `prefix` and a field's name."""
+    return [(key.removeprefix(prefix), value) for key, value in patch.items() if key.startswith(prefix)]
 
 
 def _merge_field(current: Any, value: Any, schema: Schema | None) -> Any:
@@ -89,8 +97,10 @@ def _merge_keyed(current: list[Any], patch: list[Any], key: str, schema: Schema 
 
 
 def _ordered(items: list[Any], order: list[Any], live: list[Any], key: str | None) -> list[Any]:
-    """Items that `order` names in that order; the others keep theirs, and go before the next item of `order`
-    that they preceded in `live`."""
+    """Returns the items, with those that `order` names in that order.
+
+    The others keep the order that they had in `live`, and go before the next named item that they preceded.
+    """
 
     def identity(item: Any) -> Any:
         return item.get(key) if isinstance(item, dict) and key else item
