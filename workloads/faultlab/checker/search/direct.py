@@ -58,6 +58,20 @@ class _Register:
         self.value = self.recorded = NO_VALUE
         return self.clock
 
+    def record_unknown(self, start: int, need: Hashable, make: Hashable) -> None:
+        """Records a write that may take effect at any later time, or never. `start` is 0 if it was alone."""
+        self.accesses.append((start or self.end_run(), inf, need, make))
+
+    def begin_run(self, need: Hashable, make: Hashable) -> None:
+        """Records an operation that was alone, but needs a value that is not known to be there.
+
+        The search for an order has to explain it. The value after it is known, so a new run begins.
+        """
+        start = self.end_run()
+        self.clock += 1
+        self.accesses.append((start, self.clock, need, make))
+        self.value = self.recorded = need if make is NO_VALUE else make
+
 
 def prove_registers(events: Sequence[Event], *, cas: bool) -> tuple[int, int] | None:
     """The numbers of operations and keys of a history that is proven valid; None if it is not proven."""
@@ -85,6 +99,8 @@ def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, c
         if event.time < now or event.uncertainty_ns:
             return None
         now, process, kind = event.time, event.process, event.type
+
+        # An invocation opens an operation.
         if kind == "invoke":
             if process in opened or event.model is not None:
                 return None
@@ -95,6 +111,7 @@ def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, c
                 invoked.overlap(event)
             continue
 
+        # A completion closes it. Its `start` is 0 if it was alone.
         register = opened.pop(process, None)
         if register is None:
             if process != NEMESIS:
@@ -111,6 +128,7 @@ def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, c
             return None
         count += 1
 
+        # The operation needs one value to be there, and makes another; either may be NO_VALUE.
         result = event.value if kind == "ok" else None
         if f == "read":
             need = result if type(result) is int or type(result) is str else freeze(result)
@@ -127,11 +145,12 @@ def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, c
             if result is not None and result is not value and not same(result, value):
                 return None
 
+        # Apply it at once if it was alone and fits the value, otherwise record it. A failed one did nothing.
         if kind != "ok":
             if kind == "info":
                 opened[process] = None
                 if make is not NO_VALUE:
-                    register.accesses.append((start or register.end_run(), inf, need, make))
+                    register.record_unknown(start, need, make)
         elif start:
             register.clock += 1
             register.accesses.append((start, register.clock, need, make))
@@ -139,10 +158,7 @@ def _apply(events: Sequence[Event], registers: dict[str | None, _Register], *, c
             if make is not NO_VALUE:
                 register.value = make
         else:
-            start = register.end_run()
-            register.clock += 1
-            register.accesses.append((start, register.clock, need, make))
-            register.value = register.recorded = need if make is NO_VALUE else make
+            register.begin_run(need, make)
     return count
 
 

@@ -40,6 +40,10 @@ DEAD = 0
 _NEVER = 1 << 60
 _ENTRY_BYTES = 200
 
+_Configuration = tuple[int, int, int, int]
+"""The frontier (see `timeline`), the mask of the open operations that are in the order already, the state,
+and the mask of the info operations that were used."""
+
 
 class Step(NamedTuple):
     """One operation of a register, its values numbered from 1."""
@@ -84,9 +88,7 @@ class RegisterSearch:
         self.furthest = 0
         """The largest frontier reached: all returns before it can be put in order."""
         self._visited: Visited[int] = Visited()
-        self._stack: list[tuple[int, int, int, int]] = [
-            (0, 0, self._start if initial is None else initial, 0)
-        ]
+        self._stack: list[_Configuration] = [(0, 0, self._start if initial is None else initial, 0)]
 
     def _study_infos(self, infos: list[Step]) -> None:
         self._info_by_make: dict[int, list[int]] = {}
@@ -154,7 +156,7 @@ class RegisterSearch:
             stack.extend(self._successors(frontier, mask, state, used))
         return False
 
-    def _settle(self, frontier: int, mask: int, state: int, used: int) -> tuple[int, int, int, int] | None:
+    def _settle(self, frontier: int, mask: int, state: int, used: int) -> _Configuration | None:
         """Moves the frontier over what is in the order, and puts in reads and dead writes (1, 6)."""
         count, bits, opened = self.timeline.count, self.timeline.bits, self.timeline.open
         needs, makes, last_observer = self.needs, self.makes, self._last_observer
@@ -182,14 +184,13 @@ class RegisterSearch:
             if not moved or not mask & bits[frontier]:
                 return frontier, mask, state, used
 
-    def _successors(self, frontier: int, mask: int, state: int, used: int) -> list[tuple[int, int, int, int]]:
+    def _successors(self, frontier: int, mask: int, state: int, used: int) -> list[_Configuration]:
         """Returns the successor configurations, the most promising last so that it is popped first."""
         bits, needs, makes = self.timeline.bits, self.needs, self.makes
         forced = self._forced(frontier, mask, state)
         if forced == _NEVER:
             return []
         waiting = [index for index in self.timeline.open[frontier] if not mask & bits[index]]
-        followed = self._links.followed
         if self._links.any:
             waiting = [i for i in waiting if self._links.may_follow(i, frontier, mask, bits)]
         if forced >= 0:
@@ -199,10 +200,22 @@ class RegisterSearch:
             if needs[index] == NOTHING and self._last_observer[makes[index]] < frontier:
                 dead |= bits[index]
         result = self._placed_infos(frontier, mask, state, used, waiting, dead)
+        result += self._placed_writes(frontier, mask, state, used, waiting, dead)
+        return result
+
+    def _placed_writes(
+        self, frontier: int, mask: int, state: int, used: int, waiting: list[int], dead: int
+    ) -> list[_Configuration]:
+        """Returns the configurations after each certain write that may come next (3, 6).
+
+        The first write of the value that the next return needs is the most promising, and comes last.
+        """
+        bits, needs, makes = self.timeline.bits, self.needs, self.makes
+        followed = self._links.followed
         wanted = needs[frontier]
-        best: tuple[int, int, int, int] | None = None
+        best: _Configuration | None = None
         twins: set[tuple[int, int]] = set()
-        candidates: list[tuple[int, int, int, int]] = []
+        candidates: list[_Configuration] = []
         for index in waiting:
             need, make = needs[index], makes[index]
             if make == NOTHING or (need != NOTHING and need != state):
@@ -219,10 +232,9 @@ class RegisterSearch:
             else:
                 candidates.append(successor)
         candidates.reverse()
-        result.extend(candidates)
         if best is not None:
-            result.append(best)
-        return result
+            candidates.append(best)
+        return candidates
 
     def _forced(self, frontier: int, mask: int, state: int) -> int:
         """The only operation that may overwrite the state (5); -1: any may; _NEVER: none may."""
@@ -242,8 +254,8 @@ class RegisterSearch:
 
     def _placed_infos(
         self, frontier: int, mask: int, state: int, used: int, waiting: list[int], dead: int
-    ) -> list[tuple[int, int, int, int]]:
-        """Info operations whose value something that may come next needs (2, 3)."""
+    ) -> list[_Configuration]:
+        """Returns the configurations after each info operation whose value may be needed next (2, 3)."""
         if not self._info_classes and state != self._start:
             return []
         wanted = {self.needs[index] for index in waiting}

@@ -17,6 +17,8 @@ _LONG = 1_000
 
 _Choice = tuple[int, tuple[Access, ...], Hashable, int]
 """The next access by start, the earlier ones that are not placed yet, the state, and unknown writes used."""
+_Unknown = dict[Hashable, list[tuple[int, Access]]]
+"""The unknown writes by the value that they write, each with its bit in the mask of used ones."""
 
 
 def register_has_order(operations: Sequence[Operation]) -> bool:
@@ -64,10 +66,7 @@ def accesses_of(operations: Sequence[Operation]) -> list[Access] | None:
 
 def walk_finds_order(accesses: Sequence[Access]) -> bool:
     """Applies the accesses in the order of time, with a bounded amount of backtracking where they overlap."""
-    certain = [access for access in accesses if access[1] is not inf]
-    unknown: dict[Hashable, list[tuple[int, Access]]] = {}
-    for number, access in enumerate([access for access in accesses if access[1] is inf]):
-        unknown.setdefault(access[3], []).append((1 << number, access))
+    certain, unknown = _by_outcome(accesses)
     count, starts = len(certain), [*[access[0] for access in certain], inf]
     stack: list[_Choice] = [(0, (), None, 0)]
     seen: set[_Choice] = set()
@@ -77,6 +76,7 @@ def walk_finds_order(accesses: Sequence[Access]) -> bool:
         if pending:
             position, horizon = first, min([access[1] for access in pending])
         else:
+            # Apply accesses while there is no choice: reads that fit, and writes that overlap nothing.
             for position in range(first, count):
                 _, end, need, make = certain[position]
                 if make is NO_VALUE:
@@ -89,6 +89,7 @@ def walk_finds_order(accesses: Sequence[Access]) -> bool:
             else:
                 return True
             horizon = inf
+        # All that start before the first pending access ends may come next.
         while starts[position] < horizon and len(pending) <= _MOST_PENDING:
             pending += (certain[position],)
             horizon = min(horizon, certain[position][1])
@@ -103,9 +104,16 @@ def walk_finds_order(accesses: Sequence[Access]) -> bool:
     return False
 
 
-def _choices(
-    choice: _Choice, horizon: float, unknown: dict[Hashable, list[tuple[int, Access]]]
-) -> list[_Choice]:
+def _by_outcome(accesses: Sequence[Access]) -> tuple[list[Access], _Unknown]:
+    """Returns the accesses that certainly happened, and the writes that may have."""
+    certain = [access for access in accesses if access[1] is not inf]
+    unknown: _Unknown = {}
+    for number, access in enumerate([access for access in accesses if access[1] is inf]):
+        unknown.setdefault(access[3], []).append((1 << number, access))
+    return certain, unknown
+
+
+def _choices(choice: _Choice, horizon: float, unknown: _Unknown) -> list[_Choice]:
     """The possible next steps, the most promising last. `horizon` is the first end of the pending ones."""
     position, pending, state, used = choice
     choices, fallbacks = [], []
