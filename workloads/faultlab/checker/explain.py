@@ -1,6 +1,6 @@
 """Explains where a small window's orders fail, using Wing and Gong's search with its path recorded."""
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from faultlab.checker.models.base import Model
@@ -23,14 +23,15 @@ class Attempt(NamedTuple):
 
 
 def longest_order(model: Model, window: Sequence[Operation]) -> Attempt | None:
-    """The longest order of a window from the initial state; None where the window is too large to try."""
+    """Returns a window's longest order from the initial state; None if the window is too large to try."""
     of_lock = all(operation.f in ("acquire", "release") for operation in window)
     if len(window) > (_MOST_LOCK_OPERATIONS if of_lock else _MOST_OPERATIONS):
         return None
     budget = _MOST_CONFIGURATIONS * _MOST_OPERATIONS // max(len(window), _MOST_OPERATIONS)
     initial = model.initial()
-    after_others = links(window)
-    best: tuple[int, tuple[int, ...], Hashable] = (-1, (), initial)
+    predecessors = links(window)
+    best: tuple[tuple[int, ...], Hashable] = ((), initial)
+    most_certain = -1
     seen: set[tuple[frozenset[int], Hashable]] = set()
     stack: list[tuple[tuple[int, ...], Hashable]] = [((), initial)]
     while stack and len(seen) < budget:
@@ -40,23 +41,36 @@ def longest_order(model: Model, window: Sequence[Operation]) -> Attempt | None:
             continue
         seen.add((placed, state))
         certain = sum(window[place].end is not None for place in order)
-        if certain > best[0]:
-            best = (certain, order, state)
-        left = [place for place in range(len(window)) if place not in placed]
-        horizon = min((end for place in left if (end := window[place].end) is not None), default=None)
-        for place in reversed(left):
-            if horizon is not None and window[place].start > horizon:
-                continue
-            if after_others.get(place, place) not in (place, *order):
-                continue
+        if certain > most_certain:
+            most_certain, best = certain, (order, state)
+        for place in _may_come_next(window, placed, predecessors):
             after = model.step(state, window[place])
             if after is not None:
                 stack.append(((*order, place), after))
     if stack and len(window) > _MOST_OPERATIONS:
         return None
-    left_out = [op for place, op in enumerate(window) if place not in best[1] and op.end is not None]
+    return _attempt(window, *best)
+
+
+def _may_come_next(
+    window: Sequence[Operation], placed: frozenset[int], predecessors: Mapping[int, int]
+) -> Iterator[int]:
+    """Yields the places of the operations that real time and their processes allow next, the last first."""
+    left = [place for place in range(len(window)) if place not in placed]
+    first_end = min((end for place in left if (end := window[place].end) is not None), default=None)
+    for place in reversed(left):
+        if first_end is not None and window[place].start > first_end:
+            continue
+        predecessor = predecessors.get(place, place)
+        if predecessor == place or predecessor in placed:
+            yield place
+
+
+def _attempt(window: Sequence[Operation], order: tuple[int, ...], state: Hashable) -> Attempt:
+    """Of the completed operations that the order leaves out, the one that ended first is stuck."""
+    left_out = [op for place, op in enumerate(window) if place not in order and op.end is not None]
     stuck = min(left_out, key=lambda op: op.end or 0, default=None)
-    return Attempt(tuple(window[place] for place in best[1]), best[2], stuck)
+    return Attempt(tuple(window[place] for place in order), state, stuck)
 
 
 def in_words(operation: Operation) -> str:
@@ -85,7 +99,7 @@ def operations_of(count: int) -> str:
 def explain(
     model: Model, name: str, window: Sequence[Operation], *, from_start: bool
 ) -> tuple[str, Attempt | None]:
-    """One sentence on why the window has no order, and the attempt it speaks of."""
+    """Returns one sentence on why the window has no order, and the attempt that it describes."""
     first = f"{operations_of(len(window))} on {name} {'has' if len(window) == 1 else 'have'} no order"
     if not from_start:
         return f"{first}, whatever the state before them was", None

@@ -13,6 +13,9 @@ from faultlab.history.operations import Operation
 
 _HEALS = re.compile(r"stop|heal|resume|restart|recover|reset")
 
+_Reads = dict[str, tuple[Hashable, Operation]]
+"""By member: what its last read of one key returned, and that read."""
+
 
 def healed_at(nemesis: Iterable[Event]) -> float:
     """Returns when a Jepsen nemesis last acted, in ns; infinity if that action began a fault."""
@@ -32,34 +35,14 @@ def eventual(operations: Sequence[Operation], healed_ns: float, settle_s: float)
     """
     if healed_ns == math.inf:
         raise Undecided("a fault was never healed, so the members had no chance to converge")
-    quiet_ns, members = healed_ns, set[str]()
-    written: dict[str, set[str]] = {}
-    for operation in operations:
-        if operation.last_member:
-            members.add(operation.last_member)
-        for f, key, _ in steps(operation) if operation.outcome != "fail" else ():
-            if f != "r":
-                written.setdefault(key, set()).add(f)
-                quiet_ns = max(quiet_ns, operation.completed or operation.start)
+    written, last_write_ns = _writes(operations)
     if not written:
         raise Undecided("nothing was written")
-    final: dict[str, dict[str, tuple[Hashable, Operation]]] = {key: {} for key in sorted(written)}
-    for operation in operations:
-        if operation.outcome == "ok" and operation.start >= quiet_ns + settle_s * 1e9:
-            member = operation.last_member or f"session {session_of(operation)}"
-            for f, key, value in steps(operation):
-                if f == "r" and key in final:
-                    members.add(member)
-                    final[key][member] = _content(value, written[key]), operation
-    differing = [by_value for reads in final.values() if len(by_value := dict(reads.values())) > 1]
-    if differing:
-        proof = list(differing[0].values())
-        waited_s = (min(read.start for read in proof) - quiet_ns) / 1e9
-        message = (
-            f"members disagree on {len(differing):,} of {len(final):,} keys {waited_s:.1f} s after the last "
-            f"write or fault: {'; '.join(map(describe, proof))}"
-        )
-        raise Violation("divergence", message, proof, diverged_keys=len(differing))
+    quiet_ns = max(healed_ns, last_write_ns)
+    final = _final_reads(operations, written, quiet_ns + settle_s * 1e9)
+    _check_agreement(final, quiet_ns)
+    members = {operation.last_member for operation in operations if operation.last_member}
+    members.update(*final.values())
     for key, reads in final.items():
         if len(reads) < max(len(members), 2):
             where = ", ".join(sorted(members - reads.keys())) or "two members"
@@ -68,6 +51,52 @@ def eventual(operations: Sequence[Operation], healed_ns: float, settle_s: float)
             )
     everybody = "both" if len(members) == 2 else f"all {len(members)}"
     return f"{everybody} members agree on every key in the end"
+
+
+def _writes(operations: Sequence[Operation]) -> tuple[dict[str, set[str]], float]:
+    """Returns the functions that may have changed each key, and when the last write ended, in ns."""
+    written: dict[str, set[str]] = {}
+    last_ns = -math.inf
+    for operation in operations:
+        if operation.outcome == "fail":
+            continue
+        for f, key, _ in steps(operation):
+            if f != "r":
+                written.setdefault(key, set()).add(f)
+                last_ns = max(last_ns, operation.completed or operation.start)
+    return written, last_ns
+
+
+def _final_reads(
+    operations: Sequence[Operation], written: dict[str, set[str]], from_ns: float
+) -> dict[str, _Reads]:
+    """Returns the members' last reads of each written key, of those that began at `from_ns` or later."""
+    final: dict[str, _Reads] = {key: {} for key in sorted(written)}
+    for operation in operations:
+        if operation.outcome == "ok" and operation.start >= from_ns:
+            member = operation.last_member or f"session {session_of(operation)}"
+            for f, key, value in steps(operation):
+                if f == "r" and key in final:
+                    final[key][member] = _content(value, written[key]), operation
+    return final
+
+
+def _check_agreement(final: dict[str, _Reads], quiet_ns: float) -> None:
+    """Raises Violation if members disagree on a key. Its proof is one read of each value of the first."""
+    differing = []
+    for reads in final.values():
+        by_content = dict(reads.values())
+        if len(by_content) > 1:
+            differing.append(list(by_content.values()))
+    if not differing:
+        return
+    proof = differing[0]
+    waited_s = (min(read.start for read in proof) - quiet_ns) / 1e9
+    message = (
+        f"members disagree on {len(differing):,} of {len(final):,} keys {waited_s:.1f} s after the last "
+        f"write or fault: {'; '.join(map(describe, proof))}"
+    )
+    raise Violation("divergence", message, proof, diverged_keys=len(differing))
 
 
 def _content(value: Any, functions: set[str]) -> Hashable:

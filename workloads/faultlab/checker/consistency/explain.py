@@ -3,6 +3,7 @@
 from faultlab.checker.consistency.graph import Cycle, Edge, Graph
 from faultlab.checker.consistency.result import Dependency, Violation
 from faultlab.checker.consistency.steps import describe
+from faultlab.history.operations import Operation
 
 _MOST_PREMISES = 24
 _REASONS = {
@@ -21,31 +22,45 @@ _REASONS = {
 
 def explain(cycle: Cycle, anomaly: str) -> Violation:
     """Returns the violation that the cycle proves; `anomaly` is the model's name for it."""
-    edges = _between_operations(cycle.edges)
-    first = min(
-        range(len(edges)), key=lambda at: (edges[at - 1].kind != "rw", edges[at].before.operation.index)
-    )
-    edges = edges[first:] + edges[:first]
+    edges = _rotated(_between_operations(cycle.edges))
     premises = (
         _premises(cycle.graph, edges) if cycle.premises is None else _between_operations(cycle.premises)
     )
-    if all(edge.kind in ("session", "wr") for edge in edges):
-        anomaly = "cyclic information flow"
-    elif cycle.graph.history.transactional and all(
-        edge.kind == "ww" and edge.read and edge.read.key.is_list for edge in edges
-    ):
-        anomaly = "write cycle"
-    elif anomaly == "fractured read" and all(edge.kind != "wr" for edge in (*edges, *premises)):
-        anomaly = "no commit order"  # a session missed its own write, and nobody saw a part of a transaction
-    nodes = [node for edge in (*edges, *premises) for node in (edge.before, edge.after)]
-    nodes += [edge.read.node for edge in (*edges, *premises) if edge.read]
+    anomaly = _name(cycle.graph, edges, premises, anomaly)
     dependencies = [_dependency(edge) for edge in edges]
     *reasons, last = (each.why for each in dependencies)
     operations = "; ".join(describe(edge.before.operation) for edge in edges)
     message = f"{operations}. {', and '.join(reasons)}{', but ' if reasons else ''}{last}"
     extra = [each for each in dict.fromkeys(map(_dependency, premises)) if each not in dependencies]
-    mentioned = {node.operation.index: node.operation for node in nodes}
-    return Violation(anomaly, message, list(mentioned.values()), dependencies, extra)
+    return Violation(anomaly, message, _mentioned([*edges, *premises]), dependencies, extra)
+
+
+def _rotated(edges: list[Edge]) -> list[Edge]:
+    """Returns the cycle from its earliest operation on, preferring a start that makes an rw edge the last."""
+    first = min(
+        range(len(edges)), key=lambda at: (edges[at - 1].kind != "rw", edges[at].before.operation.index)
+    )
+    return edges[first:] + edges[:first]
+
+
+def _name(graph: Graph, edges: list[Edge], premises: list[Edge], anomaly: str) -> str:
+    """Returns a more exact name for the cycle if there is one, and otherwise the model's `anomaly`."""
+    if all(edge.kind in ("session", "wr") for edge in edges):
+        return "cyclic information flow"
+    if graph.history.transactional and all(
+        edge.kind == "ww" and edge.read and edge.read.key.is_list for edge in edges
+    ):
+        return "write cycle"
+    if anomaly == "fractured read" and all(edge.kind != "wr" for edge in (*edges, *premises)):
+        return "no commit order"  # a session missed its own write, and nobody saw a part of a transaction
+    return anomaly
+
+
+def _mentioned(edges: list[Edge]) -> list[Operation]:
+    """Returns each operation once: first the ends of the edges, then the reads that they follow from."""
+    nodes = [node for edge in edges for node in (edge.before, edge.after)]
+    nodes += [edge.read.node for edge in edges if edge.read]
+    return list({node.operation.index: node.operation for node in nodes}.values())
 
 
 def _between_operations(edges: list[Edge]) -> list[Edge]:

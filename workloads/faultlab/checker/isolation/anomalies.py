@@ -114,7 +114,14 @@ def _everyday_name(transactions: Transactions, cycle: Sequence[Link]) -> str | N
         return "long fork" if observers and len(missed_keys) == 2 else None
     if len(misses) != 1:
         return None
-    entry, (reader, _, (_, _, key)) = misses[0]
+    return _name_with_one_miss(transactions, cycle, *misses[0])
+
+
+def _name_with_one_miss(
+    transactions: Transactions, cycle: Sequence[Link], entry: Label, miss: Link
+) -> str | None:
+    """Names a cycle whose only rw edge is `miss`. `entry` is the edge that leads to its reader."""
+    reader, key = miss.before, miss.label.key
     if entry.kind in ("session", "realtime"):
         return "stale read"
     if entry.key is not key or key is None:
@@ -144,21 +151,48 @@ def _edges(transactions: Transactions, cycle: Sequence[Link]) -> tuple[Edge, ...
 
 def _values(link: Link, key: Key, before: Operation, after: Operation) -> tuple[Any, Any]:
     """Returns what each of the two transactions read or wrote, of the steps that make the edge."""
-    kind, is_list = link.label.kind, key.function == "append"
+    if link.label.kind == "wr":
+        return _write_and_its_read(key, _written(before, key), _read(after, key))
+    if link.label.kind == "rw":
+        return _read_and_missed_write(key, _read(before, key), _written(after, key))
+    return _two_writes(link, key, _written(before, key), _written(after, key))
 
-    def own(operation: Operation, *, reads: bool) -> list[Any]:
-        return [value for f, name, value in steps(operation) if name == key.name and (f == "r") == reads]
 
-    def shows(read: Any, written: Any) -> bool:
-        return freeze(written) in map(freeze, (read or ()) if is_list else [read])
+def _read(operation: Operation, key: Key) -> list[Any]:
+    """Returns the results of a transaction's reads of a key."""
+    return [value for f, name, value in steps(operation) if name == key.name and f == "r"]
 
-    firsts, seconds = own(before, reads=kind == "rw"), own(after, reads=kind == "wr")
-    if kind == "wr":
-        return next((w, read) for read in seconds for w in reversed(firsts) if shows(read, w))
-    if kind == "rw":
-        writes = seconds if is_list else seconds[-1:]
-        missed = ((read, w) for read in firsts for w in writes if not shows(read, w))
-        return next(missed, (firsts[0], writes[0]))
+
+def _written(operation: Operation, key: Key) -> list[Any]:
+    """Returns the values that a transaction wrote or appended to a key."""
+    return [value for f, name, value in steps(operation) if name == key.name and f != "r"]
+
+
+def _shows(key: Key, read: Any, written: Any) -> bool:
+    """Whether the result of a read is the written value or, for a list, contains it."""
+    if key.function == "append":
+        return freeze(written) in map(freeze, read or ())
+    return freeze(written) == freeze(read)
+
+
+def _write_and_its_read(key: Key, writes: list[Any], reads: list[Any]) -> tuple[Any, Any]:
+    """For a wr edge: the first read that shows one of the writes, and the last write that it shows."""
+    return next((write, read) for read in reads for write in reversed(writes) if _shows(key, read, write))
+
+
+def _read_and_missed_write(key: Key, reads: list[Any], writes: list[Any]) -> tuple[Any, Any]:
+    """For an rw edge: the first read that misses one of the writes, and that write."""
+    if key.function != "append":
+        writes = writes[-1:]  # Others can see only a transaction's last write to a register.
+    for read in reads:
+        for write in writes:
+            if not _shows(key, read, write):
+                return read, write
+    return reads[0], writes[0]
+
+
+def _two_writes(link: Link, key: Key, firsts: list[Any], seconds: list[Any]) -> tuple[Any, Any]:
+    """For a ww edge: one write of the earlier transaction, and one of the later."""
     if link.label.reason == "next":
         for read in (key.longest, *[read for _, read in key.strays]):
             for first, second in pairwise(each for each in dict.fromkeys(read) if each in key.writer):
@@ -168,4 +202,4 @@ def _values(link: Link, key: Key, before: Operation, after: Operation) -> tuple[
         listed = {*key.longest, *[element for _, read in key.strays for element in read]}
         firsts = [value for value in firsts if freeze(value) in listed]
         seconds = [value for value in seconds if freeze(value) not in listed]
-    return firsts[-1], seconds[0 if is_list else -1]
+    return firsts[-1], seconds[0 if key.function == "append" else -1]

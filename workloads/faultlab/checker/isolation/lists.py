@@ -19,36 +19,42 @@ def observed_writers(key: Key) -> Iterator[int | None]:
 
 def resolve_list(key: Key, resolved: Resolved) -> None:
     """Adds the key's versions and findings. Its `scalars` must all be null, and its elements unique."""
-    writer, order = key.writer, key.longest
+    reader, order = key.longest_reader, key.longest
     readers = key.readers + [number for number, _ in key.scalars]
     lengths = key.lengths + [0] * len(key.scalars)
     resolved.note_lost_update(key, key.updates)
     listed = set(order)
-    if key.strays or len(listed) < len(order) or not listed <= writer.keys():
+    if key.strays or len(listed) < len(order) or not listed <= key.writer.keys():
         # Some read is wrong at read committed, so only the order of the writes is still of interest.
-        reads = _check_elements(key, resolved, [(key.longest_reader, order), *key.strays])
+        reads = _check_elements(key, resolved, [(reader, order), *key.strays])
         longest = max(reads, key=lambda read: len(read[1]))
         if other := next((read for read in reads if read[1] != longest[1][: len(read[1])]), None):
             _diverged(key, resolved, reads, other, longest)
             return
         reader, order = longest
-        listed, readers, lengths = set(order), [], []
-    else:
-        reader = key.longest_reader
-    writers = [writer[element] for element in order]
+        readers, lengths = [], []
     if key.previous:
         _check_own_order(key, resolved, (reader, order))
         _check_intermediate(key, resolved, order, readers, lengths)
+    _add_versions(key, resolved, order, readers, lengths)
+
+
+def _add_versions(
+    key: Key, resolved: Resolved, order: list[Hashable], readers: list[int], lengths: list[int]
+) -> None:
+    """Adds the dependencies of a list with this order, of which `readers[i]` saw the first `lengths[i]`."""
+    writer, size = key.writer, len(order)
+    writers = [writer[element] for element in order]
     # A read of nothing has no source, and one of everything no known successor: both become loops.
     sources = [writers[n - 1] if n else number for number, n in zip(readers, lengths, strict=True)]
-    size = len(order)
     successors = [writers[n] if n < size else number for number, n in zip(readers, lengths, strict=True)]
     for number, n in compress(zip(readers, lengths, strict=True), map(int.__eq__, readers, sources)):
         if n:
             resolved.note("future-read", key, (number,), order[n - 1])
     start, loose, updater = Run(-1, writers[-1] if writers else -1, []), [], -1
     if size < len(writer):
-        unread = {writer[element] for element in writer.keys() - listed}
+        # Appends that nobody read come after all that were read, in an unknown order.
+        unread = {writer[element] for element in writer.keys() - order}
         loose = [Run(number, number, []) for number in sorted(unread) if resolved.committed[number]]
         start.readers.extend(compress(readers, map(size.__eq__, lengths)))
         updater = next((number for number in start.readers if number in unread), -1)

@@ -135,30 +135,45 @@ class AppendModel:
         return needed - kept
 
     def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
-        """A get whose answer is no put's text (or the empty one) with what had been appended by then."""
-        updates = [operation for operation in operations if operation.f not in _GETS]
+        """Finds a get whose answer cannot be built from the puts and appends that had begun when it ended."""
+        updates = _Updates([operation for operation in operations if operation.f not in _GETS])
         gets = [operation for operation in operations if operation.f in _GETS and operation.end is not None]
-        pieces = _earliest(operation for operation in updates if operation.f == "append")
-        puts = _earliest(operation for operation in updates if operation.f != "append")
-        lengths = sorted({len(piece) for piece in pieces if piece})
-        put_lengths = {len(text) for text in puts}
-        before, possible = "", [-math.inf]
+        before, moments = "", [-math.inf]
         for get in sorted(gets, key=lambda get: (get.result or "", get.index)):
             text: str = get.result or ""
             # The common prefix of two answers was checked already.
-            known = _in_common(before, text)
-            possible = possible[: known + 1]
-            for end in range(known + 1, len(text) + 1):
-                moment = min(
-                    (max(possible[end - n], pieces.get(text[end - n : end], math.inf))
-                     for n in lengths if n <= end and possible[end - n] < math.inf),
-                    default=math.inf,
-                )  # fmt: skip
-                possible.append(min(moment, puts.get(text[:end], math.inf) if end in put_lengths else moment))
+            moments = moments[: _in_common(before, text) + 1]
+            updates.extend_moments(moments, text)
             before = text
-            if get.end is not None and possible[-1] > get.end:
+            if get.end is not None and moments[-1] > get.end:
                 return get
         return None
+
+
+class _Updates:
+    """The texts that were put or appended, each with the start of its first operation."""
+
+    def __init__(self, updates: Sequence[Operation]) -> None:
+        self._appends = _earliest(operation for operation in updates if operation.f == "append")
+        self._puts = _earliest(operation for operation in updates if operation.f != "append")
+        self._append_lengths = sorted({len(text) for text in self._appends if text})
+        self._put_lengths = {len(text) for text in self._puts}
+
+    def extend_moments(self, moments: list[float], text: str) -> None:
+        """Extends `moments` to the whole text.
+
+        `moments[n]` is the earliest time at which the key can have held `text[:n]`, or infinity for never.
+        """
+        for end in range(len(moments), len(text) + 1):
+            moment = math.inf
+            for length in self._append_lengths:
+                start = end - length
+                if start >= 0 and moments[start] < math.inf:
+                    appended = self._appends.get(text[start:end], math.inf)
+                    moment = min(moment, max(moments[start], appended))
+            if end in self._put_lengths:
+                moment = min(moment, self._puts.get(text[:end], math.inf))
+            moments.append(moment)
 
 
 def _in_common(one: str, other: str) -> int:
@@ -174,7 +189,7 @@ def _in_common(one: str, other: str) -> int:
 
 
 def _earliest(operations: Iterable[Operation]) -> dict[str, float]:
-    """When the first operation with each text was begun."""
+    """Returns the start of the first operation with each text."""
     found: dict[str, float] = {}
     for operation in operations:
         found[operation.value] = min(operation.start, found.get(operation.value, math.inf))

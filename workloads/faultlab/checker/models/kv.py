@@ -20,6 +20,7 @@ from faultlab.checker.models.kv_kinds import (
     KNOWN,
     UNSEEN_NUMBER,
     UNSEEN_TEXT,
+    Exposure,
     Kind,
     Setting,
     changes_nothing,
@@ -91,38 +92,16 @@ class KvModel:
         return in_json(dict(state)) if state else "that no key exists"
 
     def dependencies(self, operations: Sequence[Operation], kept: set[int]) -> set[int]:
-        """On one key, all that leave a value which somebody kept could see; on several, all that leave any.
+        """Returns the writes whose value a kept operation could see; with several keys, all writes.
 
-        Leaving out an operation whose value no operation left can see: the next one that is left after it is
-        one that overwrites, whatever was there, so the rest goes as before.
+        A write whose value no remaining operation can see may be left out: the next remaining operation
+        overwrites whatever was there, so the rest goes as before.
         """
         places = _places(operations)
         if len(places) != 1 or any(operation.f == "multi" for operation in operations):
             return {place for place, op in enumerate(operations) if not self.reads_only(op)} - kept
         exposures = [exposure(kind_of(operation, places)) for operation in operations]
-        makers: dict[str | None, list[int]] = {}
-        for place, seen in enumerate(exposures):
-            if seen.product is not None:
-                makers.setdefault(seen.product[0], []).append(place)
-        counting = [place for place, seen in enumerate(exposures) if seen.counts]
-        pending = list(kept)
-        added: set[int] = set()
-        while pending:
-            seen = exposures[pending.pop()]
-            values: Iterable[str | None] = seen.exact
-            if seen.everything:
-                values = list(makers)
-            elif seen.present:
-                values = [value for value in makers if value is not None]
-            fresh: list[int] = []
-            for value in values:
-                fresh += makers.pop(value, [])
-            if seen.everything or seen.present or any(number(value) is not None for value in seen.exact):
-                fresh += counting
-                counting = []
-            pending.extend(place for place in fresh if place not in kept)
-            added.update(fresh)
-        return added - kept
+        return _visible_writes(exposures, kept) - kept
 
     def phantom_read(self, operations: Sequence[Operation]) -> Operation | None:
         """Finds an operation that saw a value which nobody had begun to write, nor could have counted to, by
@@ -148,8 +127,40 @@ class KvModel:
 _REGISTER = RegisterModel("kv", cas=True)
 
 
+def _visible_writes(exposures: Sequence[Exposure], kept: set[int]) -> set[int]:
+    """Returns the places of the writes that a kept operation could see, and of those that these could see."""
+    makers: dict[str | None, list[int]] = {}
+    for place, seen in enumerate(exposures):
+        if seen.product is not None:
+            makers.setdefault(seen.product[0], []).append(place)
+    counting = [place for place, seen in enumerate(exposures) if seen.counts]
+    pending = list(kept)
+    visible: set[int] = set()
+    while pending:
+        seen = exposures[pending.pop()]
+        # Writes leave `makers` and `counting` when they are found, so each is followed only once.
+        fresh: list[int] = []
+        for value in _visible_values(seen, makers):
+            fresh += makers.pop(value, [])
+        if seen.everything or seen.present or any(number(value) is not None for value in seen.exact):
+            fresh += counting
+            counting = []
+        pending.extend(place for place in fresh if place not in kept)
+        visible.update(fresh)
+    return visible
+
+
+def _visible_values(seen: Exposure, written: Iterable[str | None]) -> Sequence[str | None]:
+    """Returns the values that a command may depend on, given those that were written."""
+    if seen.everything:
+        return list(written)
+    if seen.present:
+        return [value for value in written if value is not None]
+    return seen.exact
+
+
 def _as_register(operations: Sequence[Operation]) -> list[Operation] | None:
-    """The operations as one register's, where they are nothing but that."""
+    """Returns the operations as a register's reads, writes and cas; None if they are more than that."""
     if len({operation.key for operation in operations}) > 1:
         return None
     result = []

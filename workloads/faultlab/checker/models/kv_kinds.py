@@ -79,37 +79,27 @@ def named_keys(operation: Operation) -> Sequence[str | None]:
 
 
 def kind_of(operation: Operation, places: dict[str | None, int]) -> Kind:
-    """The operation's kind, its keys at `places`. HistoryError where its value is not as in the table."""
-    f, value, result = operation.f, operation.value, operation.result
-    answered = operation.outcome == "ok"
+    """Returns the operation's kind, with its keys at `places`.
+
+    Raises HistoryError if its value or result is not as in the table.
+    """
+    f = operation.f
     cells = tuple(places[key] for key in named_keys(operation))
     if f == "multi":
-        return _transaction(operation, cells)
+        return _multi_kind(operation, cells)
     if f in GETS:
-        return Kind("get", cells, None, _text_or_none(operation, result), answered)
+        return Kind("get", cells, None, _text_or_none(operation, operation.result), operation.outcome == "ok")
     if f in SETS:
-        return _setting(operation, cells)
+        return _set_kind(operation, cells)
     if f == "cas":
-        if not isinstance(value, list) or len(value) != 2:
-            raise refuse(operation, f"the value of cas is [expected, new], not {value!r}")
-        swapped = result not in (0, "0") or result is False
-        return Kind(f, cells, (_text_or_none(operation, value[0]), _text(operation, value[1])), swapped, True)
+        return _cas_kind(operation, cells)
     if f == "incr":
-        if answered and (isinstance(result, bool) or not isinstance(result, int)):
-            raise refuse(operation, f"the answer of incr is a number, not {result!r}")
-        if value is not None and (isinstance(value, bool) or not isinstance(value, int)):
-            raise refuse(operation, f"the value of incr is null or a number, not {value!r}")
-        return Kind(f, cells, 1 if value is None else value, result, answered)
+        return _incr_kind(operation, cells)
     if f in COUNTS:
-        if result is not None and (isinstance(result, bool) or not isinstance(result, int)):
-            raise refuse(operation, f"the answer of {f} is a number or null, not {result!r}")
-        return Kind(f, cells, None, result, answered and result is not None)
+        return _count_kind(operation, cells)
     if f == "mget":
-        if answered and (not isinstance(result, list) or len(result) != len(cells)):
-            raise refuse(operation, f"the answer of mget is a list of {len(cells)} values, not {result!r}")
-        answers = tuple(_text_or_none(operation, item) for item in result) if answered else ()
-        return Kind(f, cells, None, answers, answered)
-    return Kind(f, cells, tuple(_text(operation, item) for item in value.values()), None, False)
+        return _mget_kind(operation, cells)
+    return Kind(f, cells, tuple(_text(operation, item) for item in operation.value.values()), None, False)
 
 
 def _parts(operation: Operation) -> list[Operation]:
@@ -142,15 +132,15 @@ def _parts(operation: Operation) -> list[Operation]:
     ]
 
 
-def _transaction(operation: Operation, cells: tuple[int, ...]) -> Kind:
-    """Its commands are kinds whose cells are places in those of the transaction."""
+def _multi_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+    """The argument is the kinds of its commands, whose cells are indexes into the transaction's cells."""
     places = {key: place for place, key in enumerate(named_keys(operation))}
     happened = operation.outcome != "ok" or operation.result is not None
     parts = tuple(kind_of(part, places) for part in _parts(operation)) if happened else ()
     return Kind("multi", cells, parts, None, operation.outcome == "ok")
 
 
-def _setting(operation: Operation, cells: tuple[int, ...]) -> Kind:
+def _set_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
     options = operation.value if isinstance(operation.value, dict) else {"value": operation.value}
     nx, xx, get = (options.get(name, False) is True for name in ("nx", "xx", "get"))
     argument = Setting(_text(operation, options.get("value")), nx, xx, get)
@@ -158,6 +148,43 @@ def _setting(operation: Operation, cells: tuple[int, ...]) -> Kind:
     if get:
         answer = _text_or_none(operation, operation.result)
     return Kind("set", cells, argument, answer, operation.outcome == "ok" and not argument.plain)
+
+
+def _cas_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+    value, result = operation.value, operation.result
+    if not isinstance(value, list) or len(value) != 2:
+        raise refuse(operation, f"the value of cas is [expected, new], not {value!r}")
+    swapped = result not in (0, "0") or result is False
+    return Kind("cas", cells, (_text_or_none(operation, value[0]), _text(operation, value[1])), swapped, True)
+
+
+def _incr_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+    value, result, answered = operation.value, operation.result, operation.outcome == "ok"
+    if answered and not _is_integer(result):
+        raise refuse(operation, f"the answer of incr is a number, not {result!r}")
+    if value is not None and not _is_integer(value):
+        raise refuse(operation, f"the value of incr is null or a number, not {value!r}")
+    return Kind("incr", cells, 1 if value is None else value, result, answered)
+
+
+def _count_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+    f, result = operation.f, operation.result
+    if result is not None and not _is_integer(result):
+        raise refuse(operation, f"the answer of {f} is a number or null, not {result!r}")
+    return Kind(f, cells, None, result, operation.outcome == "ok" and result is not None)
+
+
+def _mget_kind(operation: Operation, cells: tuple[int, ...]) -> Kind:
+    result = operation.result
+    if operation.outcome != "ok":
+        return Kind("mget", cells, None, (), False)
+    if not isinstance(result, list) or len(result) != len(cells):
+        raise refuse(operation, f"the answer of mget is a list of {len(cells)} values, not {result!r}")
+    return Kind("mget", cells, None, tuple(_text_or_none(operation, item) for item in result), True)
+
+
+def _is_integer(value: Any) -> bool:
+    return isinstance(value, int) and not isinstance(value, bool)
 
 
 def _text(operation: Operation, value: Any) -> str:
@@ -184,7 +211,7 @@ def changes_nothing(kind: Kind) -> bool:
 
 
 def number(value: str | None) -> int | None:
-    """The number that incr would find, None where it would refuse."""
+    """Returns the value as incr reads it; None if it is not a number."""
     if value is None:
         return 0
     try:
@@ -194,7 +221,7 @@ def number(value: str | None) -> int | None:
 
 
 def step(state: Hashable, kind: Hashable) -> Cells | None:
-    """The cells after the command; None where it cannot happen so."""
+    """Returns the cells after the command; None if it cannot give its answer in this state."""
     assert isinstance(state, tuple)
     assert isinstance(kind, Kind)
     before = tuple(state[cell] for cell in kind.cells)
