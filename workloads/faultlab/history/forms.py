@@ -1,4 +1,4 @@
-"""A history's text as records, each with its line: JSON one a line or otherwise, EDN, Jepsen's text logs."""
+"""Parses a history's text into records with line numbers: JSON in any layout, EDN, and Jepsen's text logs."""
 
 import codecs
 import json
@@ -14,6 +14,9 @@ from faultlab.history.steps import keys_in
 
 Record = tuple[int, dict[str, Any]]
 """A record's first line number and its fields."""
+
+_Parser = Callable[[str, int], tuple[Any, int]]
+"""Parses the element at a position of a text, and returns it with the position after it."""
 
 _EDN = re.compile(rb"[\s,\[(]*(?:\{\s*:|#|;|\(|\{\s*\})")
 _LOGGED = re.compile(
@@ -60,7 +63,7 @@ def numbered_lines(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
 
 
 def json_records(stream: BinaryIO) -> Iterator[Record]:
-    """Objects anywhere between commas and spaces, or in one array."""
+    """Parses JSON objects that are separated by commas or spaces, or are in one array."""
     decoder = json.JSONDecoder(parse_constant=_refuse_constant, parse_float=limits.finite_float)
 
     def parse(text: str, position: int) -> tuple[Any, int]:
@@ -73,7 +76,7 @@ def json_records(stream: BinaryIO) -> Iterator[Record]:
 
 
 def edn_records(stream: BinaryIO) -> Iterator[Record]:
-    """Maps one after the other, or in one vector or list. Other entries are Jepsen's own."""
+    """Parses EDN maps, one after the other or in one vector or list. Unknown entries of a map are ignored."""
     return transactions.with_invocations(_edn_elements(stream))
 
 
@@ -103,7 +106,7 @@ def _edn_elements(stream: BinaryIO) -> Iterator[Record]:
 
 
 def logged_records(stream: BinaryIO) -> Iterator[Record]:
-    """Lines such as `INFO  jepsen.util - 0 :invoke :read nil`; all others are passed over."""
+    """Parses lines such as `INFO  jepsen.util - 0 :invoke :read nil`, and skips all others."""
     for number, line in numbered_lines(stream):
         match = _LOGGED.match(line.decode(errors="replace").rstrip())
         if match is None:
@@ -124,62 +127,97 @@ def _process(text: str) -> int | str:
     return text[1:] if text.startswith(":") else int(text)
 
 
-def _elements(stream: BinaryIO, parse: Callable[[str, int], tuple[Any, int]]) -> Iterator[Record]:
-    """Parses the text's elements incrementally."""
-    decoder = codecs.getincrementaldecoder("utf-8")()
-    line, text, position, opened, more = 1, "", 0, False, True
-    while True:
-        wanted = _PIECE_BYTES
+class _Buffer:
+    """The part of a stream's text that is in memory, and the parser's place in it."""
+
+    def __init__(self, stream: BinaryIO) -> None:
+        self._stream = stream
+        self._decoder = codecs.getincrementaldecoder("utf-8")()
+        self.text = ""
+        self.position = 0
+        self.line = 1
+        """The number of the line that `position` is in."""
+        self.has_more = True
+        """False once the stream has ended."""
+
+    @property
+    def remaining(self) -> int:
+        """The number of characters in memory that are not parsed yet."""
+        return len(self.text) - self.position
+
+    def next_character(self) -> str:
+        """Skips spaces, commas and comments, and returns what follows; "" if nothing more is in memory."""
+        text, position = self.text, self.position
         match = _BETWEEN.match(text, position)
-        start = match.end() if match else position
-        line += text.count("\n", position, start)
-        position = start
-        if not opened and text[position : position + 1] in ("[", "("):
-            opened, position = True, position + 1
-            continue
-        if position < len(text) and text[position] not in "])":
-            try:
-                element, end = parse(text, position)
-            except edn.EdnError as error:
-                if not more or len(text) - position > limits.MAX_EVENT_BYTES:
-                    at = line + text.count("\n", position, min(error.position, len(text)))
-                    raise not_an_event(at, str(error)) from error
-                if len(text) - position >= _PIECE_BYTES:
-                    wanted = limits.MAX_EVENT_BYTES  # all at once, or it would be parsed again for each piece
-            except (RecursionError, ValueError) as error:
-                raise _past_limit(line, error) from error
-            else:
-                if end - position > 2 * limits.MAX_DEPTH:
-                    _check_limits(line, text[position:end].encode())
-                if not isinstance(element, dict):
-                    raise not_an_event(line, f"found {json.dumps(element)[:80]} where an operation should be")
-                yield line, element
-                line += text.count("\n", position, end)
-                position = end
-                continue
-        elif position < len(text) and opened:
-            position += 1
-            continue
-        if not more:
-            if position < len(text):
-                raise not_an_event(line, f"found {text[position]} where an operation should be")
-            return
-        piece = stream.read(wanted)
-        more = bool(piece)
-        text, position = text[position:], 0
+        self.position = start = match.end() if match else position
+        self.line += text.count("\n", position, start)
+        return text[start : start + 1]
+
+    def read(self, size_bytes: int) -> None:
+        """Drops the text that is parsed, and appends more from the stream."""
+        piece = self._stream.read(size_bytes)
+        self.has_more = bool(piece)
+        self.text, self.position = self.text[self.position :], 0
         try:
-            text += decoder.decode(piece, final=not more)
-            if not more and text.startswith(";"):
-                text += "\n"  # ends a comment on the last line
+            self.text += self._decoder.decode(piece, final=not self.has_more)
         except UnicodeDecodeError as error:
-            at = line + text.count("\n") + error.object.count(b"\n", 0, error.start)
-            raise not_an_event(at, not_utf8(error.object[error.start])) from error
-        if wanted > _PIECE_BYTES:
-            encoded = text.encode()
-            if len(encoded) > limits.MAX_EVENT_BYTES and not limits.is_closed(
-                encoded[: limits.MAX_EVENT_BYTES]
-            ):
-                raise not_an_event(line, f"{limits.TOO_LARGE}, or lacks a closing bracket or quote")
+            line = self.line + self.text.count("\n") + error.object.count(b"\n", 0, error.start)
+            raise not_an_event(line, not_utf8(error.object[error.start])) from error
+        if not self.has_more and self.text.startswith(";"):
+            self.text += "\n"  # ends a comment on the last line
+
+    def read_rest_of_element(self) -> None:
+        """Reads more of an element that is cut off. Raises HistoryError if it is too large."""
+        if self.remaining < _PIECE_BYTES:
+            self.read(_PIECE_BYTES)
+            return
+        self.read(limits.MAX_EVENT_BYTES)  # all at once, or it would be parsed again for each piece
+        encoded = self.text.encode()
+        if len(encoded) > limits.MAX_EVENT_BYTES and not limits.is_closed(encoded[: limits.MAX_EVENT_BYTES]):
+            raise not_an_event(self.line, f"{limits.TOO_LARGE}, or lacks a closing bracket or quote")
+
+
+def _elements(stream: BinaryIO, parse: _Parser) -> Iterator[Record]:
+    """Yields the text's elements, which may be in one pair of brackets, without reading all of it at once."""
+    buffer, in_brackets = _Buffer(stream), False
+    while True:
+        character = buffer.next_character()
+        if not in_brackets and character in ("[", "("):
+            in_brackets = True
+            buffer.position += 1
+        elif in_brackets and character in ("]", ")"):
+            buffer.position += 1
+        elif character not in ("", "]", ")"):
+            if record := _parse_element(buffer, parse):
+                yield record
+            else:
+                buffer.read_rest_of_element()
+        elif buffer.has_more:
+            buffer.read(_PIECE_BYTES)
+        elif character:
+            raise not_an_event(buffer.line, f"found {character} where an operation should be")
+        else:
+            return
+
+
+def _parse_element(buffer: _Buffer, parse: _Parser) -> Record | None:
+    """Returns the element at the buffer's position and moves past it; None if its end may not be read yet."""
+    text, start, line = buffer.text, buffer.position, buffer.line
+    try:
+        element, end = parse(text, start)
+    except edn.EdnError as error:
+        if buffer.has_more and buffer.remaining <= limits.MAX_EVENT_BYTES:
+            return None
+        line += text.count("\n", start, min(error.position, len(text)))
+        raise not_an_event(line, str(error)) from error
+    except (RecursionError, ValueError) as error:
+        raise _past_limit(line, error) from error
+    if end - start > 2 * limits.MAX_DEPTH:
+        _check_limits(line, text[start:end].encode())
+    if not isinstance(element, dict):
+        raise not_an_event(line, f"found {json.dumps(element)[:80]} where an operation should be")
+    buffer.position, buffer.line = end, line + text.count("\n", start, end)
+    return line, element
 
 
 def _check_limits(line: int, element: bytes) -> None:
