@@ -4,15 +4,15 @@ Level-triggered: `next_step` compares what is wanted with the configuration as i
 asked in the middle of a change continues it, even if another leader began it. The steps, each of which waits
 until the one before is committed:
 
-1. who lost its data is removed: at no time are two ids of one name in a configuration;
-2. names that are missing are added as learners, under ids that were never used (`name#N`, N being the
-   index of the entry that adds them): they get the log and decide nothing (4.2.1);
-3. once they have caught up, one joint change (4.3) gives them their votes and takes those of who is not
-   wanted; a leader among the latter hands over first (4.2.2), so that clients wait for no election;
-   nobody's vote is changed before a majority of those who shall vote is there: from the joint configuration
-   on nothing is decided without them, not even the way back;
-4. what is left is the addresses of voters, if they are others: one at a time, and only while the others are
-   a majority without it. So an address at which nobody answers cuts off one member, and can be put right.
+1. Remove the members that lost their data, so that a configuration never has two ids of one name.
+2. Add the missing names as learners, under ids that were never used (`name#N`, N being the index of the
+   entry that adds them). Learners get the log and decide nothing (4.2.1).
+3. Once they have caught up, one joint change (4.3) gives them votes and removes the unwanted voters. An
+   unwanted leader hands over first (4.2.2), so that clients wait for no election. The change begins only when
+   a majority of the new voters is reachable: from then on nothing is decided without them, not even the way
+   back.
+4. Change the addresses of voters, one at a time, and only while the others are a majority without it. So an
+   address at which nobody answers cuts off one member, and can be corrected.
 """
 
 import re
@@ -95,32 +95,45 @@ def next_step(
     reachable: Collection[NodeId],
     next_index: int,
 ) -> Step:
-    """`pending`: `current` is not committed yet. `reachable`: who follows the leader closely. `next_index`:
-    the index of its next entry."""
+    """Returns the leader's next step from the `current` configuration towards the goal.
+
+    `pending` says that `current` is not committed yet. `reachable` are those who follow the leader closely,
+    and `next_index` is the index of its next entry.
+    """
     if current.joint:
         return Wait("the joint configuration to be left")
     if pending:
         return Wait("the configuration to be committed")
     there = {leader, *reachable}
-    gone = {i for i in (*current.voters, *current.learners) if i in goal.replace}
-    unwanted = {i for i in (*current.voters, *current.learners) if name_of(i) not in goal.members}
-    if gone or unwanted & set(current.learners):
-        return _remove(current, leader, gone | (unwanted & set(current.learners)), there)
-    missing = goal.members.keys() - {name_of(i) for i in (*current.voters, *current.learners)}
+    ids = {*current.voters, *current.learners}
+    unwanted = {i for i in ids if name_of(i) not in goal.members}
+    gone = (ids & goal.replace) | (unwanted & set(current.learners))
+    if gone:
+        return _remove(current, leader, gone, there)
+    missing = goal.members.keys() - map(name_of, ids)
     if missing:
         added = {id_at(name, next_index): address_of(goal.members[name]) for name in sorted(missing)}
         return Propose(_with(current, current.voters, (*current.learners, *added), added))
     moved = _moved(goal, current)
-    if any(learner in moved for learner in current.learners):
-        found = {i: address for i, address in moved.items() if i in current.learners}
-        return Propose(_with(current, current.voters, current.learners, found))
-    behind = [i for i in current.learners if i not in caught_up]
-    if behind:
-        return Wait(f"{', '.join(behind)} to catch up")
+    if step := _prepare_learners(current, moved, caught_up):
+        return step
     voters = (*(i for i in current.voters if i not in unwanted), *current.learners)
     if set(voters) != set(current.voters):
         return _give_votes(current, leader, voters, (), there)
     return _move(current, moved, there) if moved else Reached()
+
+
+def _prepare_learners(
+    current: Configuration, moved: Mapping[NodeId, Address], caught_up: Collection[NodeId]
+) -> Step | None:
+    """Corrects the learners' addresses, and then waits for them to catch up. None once they may vote."""
+    addresses = {i: address for i, address in moved.items() if i in current.learners}
+    if addresses:
+        return Propose(_with(current, current.voters, current.learners, addresses))
+    behind = [i for i in current.learners if i not in caught_up]
+    if behind:
+        return Wait(f"{', '.join(behind)} to catch up")
+    return None
 
 
 def _remove(current: Configuration, leader: NodeId, gone: Set[NodeId], there: Set[NodeId]) -> Step:

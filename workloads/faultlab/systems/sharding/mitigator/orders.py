@@ -56,7 +56,7 @@ class Orders:
         """Not carried out as of the latest evaluation."""
 
     def give(self, action: Action, shift: dict[str, float], now_s: float, shows_after_s: float = 0.0) -> None:
-        """The mitigator has decided this."""
+        """Starts to track an action of the mitigator. `shift` is the expected change of each node's load."""
         self._orders.append(Order(action, shift, now_s, shows_after_s, shards=_touched(action)))
 
     def follow(
@@ -64,28 +64,15 @@ class Orders:
     ) -> list[tuple[ShardId, ShardId]]:
         """Updates the pending actions, and adds their expected effect to the picture. Returns the splits that
         are done now: the shard that was split, and the new one."""
-        shard_map = picture.map
         self._adopt(now_s, picture)
-        under_way = {move.id for move in shard_map.moves}
-        split = []
-        for order in self._orders:
-            if order.done_s is not None or (order.move and order.move.id in under_way):
-                continue
-            if order.move or (order.action and carried_out(order.action, shard_map)):
-                order.done_s = now_s
-                if isinstance(order.action, SplitShard) and (new := _starting_at(order.action.at, shard_map)):
-                    order.shards.add(new)
-                    if new != order.action.shard:
-                        split.append((order.action.shard, new))
-        past = [order for order in self._orders if _is_past(order, now_s, lapses_s)]
-        self.lapsed = [order.action for order in past if order.action and order.done_s is None]
-        self._orders = [order for order in self._orders if order not in past]
+        splits = self._mark_done(now_s, picture.map)
+        self._drop_past(now_s, lapses_s)
         for order in self._orders:
             ahead = _still_ahead(order, now_s)
             if isinstance(order.action, SetRule) and order.done_s is None:
                 picture.know(order.action.rule)
             picture.expect({node: load * ahead for node, load in order.shift.items()}, order.shards)
-        return split
+        return splits
 
     def has(self, actions: Collection[Action]) -> bool:
         """Whether one of these does not fully show in the samples yet."""
@@ -106,9 +93,30 @@ class Orders:
             order.move = move
             order.shards |= {move.source, move.target}
 
+    def _mark_done(self, now_s: float, shard_map: ShardMap) -> list[tuple[ShardId, ShardId]]:
+        """Notes the orders that the map now shows as done, and returns the splits among them."""
+        under_way = {move.id for move in shard_map.moves}
+        splits = []
+        for order in self._orders:
+            if order.done_s is not None or (order.move and order.move.id in under_way):
+                continue
+            if order.move or (order.action and carried_out(order.action, shard_map)):
+                order.done_s = now_s
+                if isinstance(order.action, SplitShard) and (new := _starting_at(order.action.at, shard_map)):
+                    order.shards.add(new)
+                    if new != order.action.shard:
+                        splits.append((order.action.shard, new))
+        return splits
+
+    def _drop_past(self, now_s: float, lapses_s: float) -> None:
+        """Forgets the orders that the samples show in full, and those that have lapsed."""
+        past = [order for order in self._orders if _is_past(order, now_s, lapses_s)]
+        self.lapsed = [order.action for order in past if order.action and order.done_s is None]
+        self._orders = [order for order in self._orders if order not in past]
+
 
 def carried_out(action: Action, shard_map: ShardMap) -> bool:
-    """Whether the map says so."""
+    """Whether the map shows the effect of the action."""
     match action:
         case LeadElsewhere(shard, to):
             return shard not in shard_map.shards or shard_map.shards[shard].nodes[0] == to

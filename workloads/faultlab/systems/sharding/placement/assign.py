@@ -77,8 +77,10 @@ class _Holders:
                 self._drop(shard, max(members[1:], key=lambda name: len(self.held[name])))
 
     def even(self, wanting: Collection[str]) -> None:
-        """Takes shards from the fullest nodes to the emptiest, as few as can be, until all have their share:
-        for those that want more any shard, for others only what moves anyway."""
+        """Moves as few shards as possible from the fullest nodes to the emptiest, until all have their share.
+
+        A node in `wanting` may get any shard, the others only shards that are copied anyway.
+        """
         while (step := self._step(wanting)) is not None:
             shard, source, target = step
             self.moved.add(shard)
@@ -86,20 +88,8 @@ class _Holders:
             self._add(shard, target)
 
     def _step(self, wanting: Collection[str]) -> tuple[ShardId, str, str] | None:
-        """Nodes two above their share must give and nodes below it must take; when one kind runs out, the
-        nodes nearest to it are used."""
-        if not self.held:
-            return None
-        number = {name: len(shards) for name, shards in self.held.items()}
-        share = sum(number.values()) // len(number)
-        full = [name for name in number if number[name] > share + 1]
-        empty = [name for name in number if number[name] < share]
-        if not full and not empty:
-            return None
-        sources = full or [name for name in number if number[name] > share]
-        targets = empty or [name for name in number if number[name] == share]
-        sources.sort(key=number.__getitem__, reverse=True)
-        pairs = [(source, target) for source in sources for target in targets]
+        """Returns the next shard to move, with its source and target; None if there is none."""
+        pairs = self._uneven_pairs()
         for source, target in pairs:
             if anyway := (self.held[source] & self.moved) - self.held[target]:
                 return min(anyway), source, target
@@ -108,12 +98,34 @@ class _Holders:
                 return min(there, key=lambda shard: self._preference(shard, wanting)), source, target
         return None
 
+    def _uneven_pairs(self) -> list[tuple[str, str]]:
+        """Returns the sources and targets between which a shard should move, the fullest sources first.
+
+        Nodes two above their share must give, and nodes below it must take. If there are only nodes of one
+        kind, those nearest to the other kind stand in for it.
+        """
+        if not self.held:
+            return []
+        number = {name: len(shards) for name, shards in self.held.items()}
+        share = sum(number.values()) // len(number)
+        full = [name for name in number if number[name] > share + 1]
+        empty = [name for name in number if number[name] < share]
+        if not full and not empty:
+            return []
+        sources = full or [name for name in number if number[name] > share]
+        targets = empty or [name for name in number if number[name] == share]
+        sources.sort(key=number.__getitem__, reverse=True)
+        return [(source, target) for source in sources for target in targets]
+
     def _preference(self, shard: ShardId, wanting: Collection[str]) -> tuple[int, ShardId]:
-        """Rather not what has just come to such a node."""
+        """A sort key that puts a shard later the more of the `wanting` nodes already hold it."""
         return sum(name in wanting for name in self.of[shard]), shard
 
     def _emptiest(self, members: Sequence[str]) -> str:
-        """Another node than these; of several the one that has least in common with them, or least load."""
+        """Returns the node outside `members` with the fewest shards.
+
+        Ties go to the node that shares the fewest shards with them, and then to the one with the least load.
+        """
         others = [(len(shards), name) for name, shards in self.held.items() if name not in members]
         least = min(others)[0]
         near = [self._together[member] for member in members]

@@ -194,7 +194,7 @@ class Router:
         self._forwarder.lost(peer)
 
     def expire(self) -> None:
-        """Time has passed."""
+        """Fails the forwarded requests whose deadline has passed."""
         self._forwarder.expire(self._timer.time())
 
     def stop(self) -> None:
@@ -242,45 +242,52 @@ class Router:
         return node == self._node or (link is not None and link.connected)
 
     def refused(self, request: Request, why: str) -> None:
-        """An attempt has certainly done nothing: to be tried again, or its time is up."""
+        """Handles an attempt that certainly did nothing: retries at once or after a pause, or gives up."""
         if request.several and (why.startswith(ELSEWHERE) or not self._maps.members_of(request.group or 0)):
             self._maps.want_newer()
             request.slot.resolve(f"{ELSEWHERE}0", None, None)
             return
         now_s = self._timer.time()
-        group = request.group
         request.tries += 1
         request.turn += 1
-        if why.startswith(LED_BY) and group is not None:
-            leader = why.removeprefix(LED_BY)
-            if leader and leader != self._leaders.get(group):
-                self._leaders[group] = leader
-                if request.tries < _AT_ONCE:
-                    self._send(request)
-                    return
-            elif not leader:
-                self._leaders.pop(group, None)
-        elif why.startswith("-NOTLEADER") and group is not None:
-            self._leaders.pop(group, None)
-        elif why.startswith("-TRYAGAIN") and request.tries == 1:
+        has_new_leader = request.group is not None and self._learn_leader(request.group, why)
+        if has_new_leader and request.tries < _AT_ONCE:
+            self._send(request)
+            return
+        if why.startswith("-TRYAGAIN") and request.tries == 1:
             # Refused by the log: the retry waits at the leader until the cutover ends (cutover_pause.py).
             self._send(request)
             return
         if request.key is not None:
-            request.group = None
-            if why.startswith(ELSEWHERE):
-                request.group = int(why.removeprefix(ELSEWHERE)) or None
-                self._maps.want_newer()
-                # A group's preferred leader is the first of its members.
-                request.turn = 0
-                if request.group is not None and request.tries < _AT_ONCE:
-                    self._send(request)
-                    return
+            self._reroute(request, why)
+            if request.group is not None and request.tries < _AT_ONCE:
+                self._send(request)
+                return
         rest_s = min(_FIRST_REST_S * request.tries, _LONGEST_REST_S)
         if now_s + rest_s >= request.deadline_s or self._stopped:
             request.slot.resolve(self._give_up(request, why), None, None)
         else:
             self._timer.call_later(rest_s, self._send, request)
+
+    def _learn_leader(self, group: GroupId, why: str) -> bool:
+        """Notes what a refusal says about the group's leader. Returns whether it names a new one."""
+        if why == LED_BY or why.startswith("-NOTLEADER"):
+            self._leaders.pop(group, None)
+        elif why.startswith(LED_BY):
+            leader = why.removeprefix(LED_BY)
+            if leader != self._leaders.get(group):
+                self._leaders[group] = leader
+                return True
+        return False
+
+    def _reroute(self, request: Request, why: str) -> None:
+        """Points a request on a key at the group that the refusal names, or else leaves that to the map."""
+        request.group = None
+        if why.startswith(ELSEWHERE):
+            request.group = int(why.removeprefix(ELSEWHERE)) or None
+            self._maps.want_newer()
+            # A group's preferred leader is the first of its members.
+            request.turn = 0
 
     def _give_up(self, request: Request, why: str) -> str:
         if why.startswith("-TRYAGAIN"):

@@ -289,14 +289,17 @@ class Observer:
             self._marks.reach("configuration taken back")
         seen.configuration_index = index
         self._recorder.note("configuration", seen.process.machine.name, index=index, text=new.describe())
-        if [member for member in new.learners if member not in old.learners]:
+        if any(member not in old.learners for member in new.learners):
             self._marks.reach("learner added")
-        if seen.role != "leader":
-            return
+        if seen.role == "leader":
+            self._leader_configured(old, new)
+
+    def _leader_configured(self, old: Configuration, new: Configuration) -> None:
+        """Marks the steps of a membership change that a leader has taken."""
         promoted = [member for member in old.learners if member in new.voters]
         if promoted:
             self._marks.reach("learner promoted")
-        if [member for member in promoted if name_of(member) in self.lost]:
+        if any(name_of(member) in self.lost for member in promoted):
             self._marks.reach("member replaced")
         if new.joint and not old.joint:
             self._marks.reach("joint consensus entered")
