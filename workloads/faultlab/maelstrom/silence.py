@@ -34,7 +34,10 @@ class Silence(NamedTuple):
 def explain_silence(
     request: Message, given_up_ns: int, journal: Journal, log: Log | None, unfinished: bytes
 ) -> Silence:
-    """`unfinished` is what the node has printed since its last newline."""
+    """Returns the first explanation that fits.
+
+    `unfinished` is what the node has printed since its last newline.
+    """
     node, asked = request.dest, read_body(request.origin, request.body)
     kind = asked["type"]
     later = journal.messages[request.id + 1 : request.id + _MESSAGES_SEARCHED]
@@ -63,7 +66,16 @@ def explain_silence(
     saw_all = journal.full_at_ns is None and len(meanwhile) < _MESSAGES_SEARCHED - 1
     if saw_all and (in_vain := _call_in_vain(request, kind, earlier, meanwhile, journal)):
         return in_vain
-    if journal.full_at_ns is not None or any(each.origin == node for each in meanwhile):
+    if journal.full_at_ns is not None:
+        return Silence()
+    return _printed_nothing(node, kind, earlier, meanwhile)
+
+
+def _printed_nothing(
+    node: str, kind: str, earlier: Sequence[Message], meanwhile: Sequence[Message]
+) -> Silence:
+    """Returns the advice for a node that sent no message while the client waited, and none for others."""
+    if any(each.origin == node for each in meanwhile):
         return Silence()
     if any(each.origin == node for each in earlier):
         return Silence(

@@ -57,25 +57,21 @@ def broken_protocol(record: Record, error: NodeError) -> Finding:
 
 
 def answers(record: Record, rpcs: Sequence[Rpc]) -> Finding:
-    """A run in which nothing succeeds breaks no other check."""
+    """Checks that each kind of request succeeded, and that no node was silent at the end.
+
+    Without it a run in which nothing succeeds would pass, because it breaks no other check.
+    """
     doubt = ""
     for rpc in rpcs:
         asked = record.named(rpc.type)
         if any(operation.outcome == "ok" for operation in asked):
             continue
-        blamed = [each for each in asked if record.history.codes.get(each.index) not in _REFUSALS]
-        if blamed := [each for each in blamed if not record.stopped(each)]:
+        if blamed := [operation for operation in asked if not _is_excused(record, operation)]:
             sentence = f"no {rpc.type} succeeded: of {len(asked):,}, the first ended in {blamed[0].error}"
             return record.explained(ANSWERS.failed(sentence, blamed[0]))
         doubt = f"no {rpc.type} succeeded in {counted(len(asked), 'attempt')}: raise --time-limit or --rate"
     for node in record.options.nodes:
-        asked = [operation for operation in record.operations if operation.member == node]
-        silent: list[Operation] = []
-        while asked and not record.was_answered(asked[-1]):
-            silent.insert(0, asked.pop())
-        # What a fault kept the node from answering is not part of its silence.
-        while silent[1:] and record.stopped(silent[0]):
-            silent.pop(0)
+        silent = _unanswered_at_the_end(record, node)
         if silent and silent[-1].start >= record.final_ns:
             sentence = (
                 f"{node} answered nothing from {seconds(silent[0].start)} on, even with no fault active"
@@ -83,15 +79,37 @@ def answers(record: Record, rpcs: Sequence[Rpc]) -> Finding:
             return record.explained(ANSWERS.failed(sentence, silent[0]))
     if doubt:
         return ANSWERS.unknown(doubt)
-    tallies = "; ".join(_tally(rpc.type, record.named(rpc.type)) for rpc in rpcs)
+    return _answered(record, rpcs)
+
+
+def _is_excused(record: Record, operation: Operation) -> bool:
+    """Whether a correct node could have refused it, or a fault had stopped its node."""
+    return record.history.codes.get(operation.index) in _REFUSALS or record.stopped(operation)
+
+
+def _unanswered_at_the_end(record: Record, node: str) -> list[Operation]:
+    """Returns the requests to a node after the last one that it answered."""
+    asked = [operation for operation in record.operations if operation.member == node]
+    silent: list[Operation] = []
+    while asked and not record.was_answered(asked[-1]):
+        silent.insert(0, asked.pop())
+    # What a fault kept the node from answering is not part of its silence.
+    while silent[1:] and record.stopped(silent[0]):
+        silent.pop(0)
+    return silent
+
+
+def _answered(record: Record, rpcs: Sequence[Rpc]) -> Finding:
+    """Returns the passed check, with a remark if slow replies held the clients back."""
+    finding = ANSWERS.passed("; ".join(_tally(rpc.type, record.named(rpc.type)) for rpc in rpcs))
     offered = int(record.options.rate * record.options.time_limit)
     if offered < _ENOUGH_TO_TELL or record.turns > offered / 2:
-        return ANSWERS.passed(tallies)
+        return finding
     remark = (
         f"Clients had to wait for replies, and sent only {record.turns:,} of about {offered:,} operations, "
         "so a race had fewer chances."
     )
-    return ANSWERS.passed(tallies)._replace(remarks=[remark])
+    return finding._replace(remarks=[remark])
 
 
 def _tally(kind: str, asked: Sequence[Operation]) -> str:

@@ -126,13 +126,11 @@ def _delivered(record: Record, sightings: list[_Sighting]) -> Finding:
     for node, polls in record.finals("poll").items():
         last = {key: poll for poll in polls for key in poll.value}
         got = {(key, message) for poll in polls for key, pairs in poll.result.items() for _, message in pairs}
-        for seen in (seen for seen in sent if (seen.key, seen.message) not in got):
+        for seen in sent:
+            if (seen.key, seen.message) in got:
+                continue
             poll = last.get(seen.key)
-            # A poll may stop early, so only one that had nothing more, or went past it, proves a loss.
-            reached = (
-                max((offset for offset, _ in poll.result.get(seen.key, ())), default=None) if poll else None
-            )
-            if poll and (reached is None or not poll.value[seen.key] <= reached < seen.offset):
+            if poll and _proves_loss(poll, seen):
                 losses.append((seen, poll))
             else:
                 doubt = f"{node}'s final polls failed, or were too slow to reach the end of every log"
@@ -141,6 +139,13 @@ def _delivered(record: Record, sightings: list[_Sighting]) -> Finding:
     if doubt or not sent:
         return DELIVERED.unknown(doubt or "no message was acknowledged, so none could be lost")
     return DELIVERED.passed(f"every node delivered all {counted(len(sent), 'message')}")
+
+
+def _proves_loss(poll: Operation, missing: _Sighting) -> bool:
+    """A poll may stop early, so only one that had nothing more, or went past the message, proves its loss."""
+    offsets = [offset for offset, _ in poll.result.get(missing.key, ())]
+    stopped_early = bool(offsets) and poll.value[missing.key] <= max(offsets) < missing.offset
+    return not stopped_early
 
 
 def _undelivered(losses: list[tuple[_Sighting, Operation]]) -> Finding:

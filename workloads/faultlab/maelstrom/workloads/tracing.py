@@ -158,7 +158,7 @@ class Trace:
         )
 
     def _unsent(self) -> str:
-        """For a value that nobody sent to the node."""
+        """Says how far a value came that nobody sent to the node."""
         took, add = self._took, self._adds[0]
         timely = [message for message in self._carriers if not self._is_late(message)]
         reached = sorted({message.dest for message in timely if message.fate == ARRIVED} - {add.member})
@@ -170,11 +170,15 @@ class Trace:
         if late := next((each for each in self._carriers if each.dest not in (*reached, add.member)), None):
             sent = f"{late.origin} sent it to {late.dest} at {seconds(late.sent_ns)}"
             return f"{took}, and it was still spreading when the final reads began: {sent}"
-        nodes = self._record.options.nodes
-        if reached and not any(each in nodes for each in reached):
-            return f"{took} and sent it to {listed(reached)}, but {self._node} never read it from there"
-        if reached:
+        if not reached:
+            return self._never_left()
+        if any(each in self._record.options.nodes for each in reached):
             return f"{took} and it reached {listed(reached)}, but nobody passed it on from there"
+        return f"{took} and sent it to {listed(reached)}, but {self._node} never read it from there"
+
+    def _never_left(self) -> str:
+        """Describes a value that stayed at the node which took it."""
+        took, add, nodes = self._took, self._adds[0], self._record.options.nodes
         killed_ns = self._record.last_kill_ns(add.member)
         if killed_ns is not None and killed_ns > add.start:
             took += f", was killed at {seconds(killed_ns)}"
