@@ -62,23 +62,32 @@ def client_facts(
     ended = [operation for operation in operations if operation.completed is not None]
     for kind, is_write in (("write", True), ("read", False)):
         own = [operation for operation in ended if operation.is_write == is_write]
-        before, during = own, []
-        if fault is not None:
-            before = [operation for operation in own if _completed(operation) < fault[0]]
-            during = [op for op in own if fault[0] <= op.start and _completed(op) <= fault[1]]
-        for suffix, some in (("", own), ("_in_fault", during)):
-            answered = sum(map(_answered, some))
-            facts[f"{kind}s_ok{suffix}"] = answered
-            facts[f"{kind}s_failed{suffix}"] = len(some) - answered
-        for suffix, some in (("", before), ("_in_fault", during)):
-            if latencies := [_completed(op) - op.start for op in some if _answered(op)]:
-                facts[f"{kind}_ms{suffix}"] = round(median(latencies) / 1e6, 1)
+        facts |= _counts_and_latencies(kind, own, fault)
         facts[f"{kind}_gap_s"] = _seconds(_longest_gap([op for op in own if op.start >= gaps_from_ns]))
     by_key: dict[str | None, list[Operation]] = defaultdict(list)
     for operation in operations:
         by_key[operation.key].append(operation)
     facts["stale_reads"] = sum(map(_stale_reads, by_key.values()))
     facts["lost_writes"] = sum(map(_lost_writes, by_key.values()))
+    return facts
+
+
+def _counts_and_latencies(
+    kind: str, operations: Sequence[Operation], fault: tuple[int, int] | None
+) -> dict[str, Value]:
+    """Returns the facts about operations of one kind, "read" or "write", that have all ended."""
+    before, during = operations, []
+    if fault is not None:
+        before = [operation for operation in operations if _completed(operation) < fault[0]]
+        during = [op for op in operations if fault[0] <= op.start and _completed(op) <= fault[1]]
+    facts: dict[str, Value] = {}
+    for suffix, some in (("", operations), ("_in_fault", during)):
+        answered = sum(map(_answered, some))
+        facts[f"{kind}s_ok{suffix}"] = answered
+        facts[f"{kind}s_failed{suffix}"] = len(some) - answered
+    for suffix, some in (("", before), ("_in_fault", during)):
+        if latencies := [_completed(op) - op.start for op in some if _answered(op)]:
+            facts[f"{kind}_ms{suffix}"] = round(median(latencies) / 1e6, 1)
     return facts
 
 

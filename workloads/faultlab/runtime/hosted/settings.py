@@ -18,26 +18,12 @@ def check_config(system: HostedSystem, config: GroupConfig, member: str) -> Grou
     if member not in names:
         raise ConfigError(f"member {member!r} is not among the members ({', '.join(names)})")
     group = members_by_role(system, config)
-    for peer in config.members:
-        if "#" in peer.name or "/" in peer.name or not peer.name:
-            raise ConfigError(f"members: {peer.name!r} is not a valid name; use neither '#' nor '/'")
-        if peer.role not in group:
-            roles = ", ".join(group)
-            raise ConfigError(f"members: the role of {peer.name} is {peer.role!r}; it must be one of {roles}")
-    missing = [role for role, members in group.items() if not members and role not in system.optional_roles]
-    if missing:
-        raise ConfigError(f"members: there is no {missing[0]}; {system.name} needs one of each role at least")
+    _check_members(system, config, group)
     if not config.data_dir:
         raise ConfigError('dataDir is ""; name the directory where members keep their data, such as /data')
     if config.tick_ms < 1:
         raise ConfigError(f"tickMs is {config.tick_ms}; it must be at least 1")
-    if config.break_rule is not None and config.break_rule not in system.rules:
-        raise ConfigError(f"breakRule is {config.break_rule!r}; it must be one of {', '.join(system.rules)}")
-    for name, rule in (config.member_rules or {}).items():
-        if name not in names:
-            raise ConfigError(f"memberRules: {name!r} is not among the members ({', '.join(names)})")
-        if rule not in system.rules:
-            raise ConfigError(f"memberRules: {rule!r} must be one of {', '.join(system.rules)}")
+    _check_rules(system, config, names)
     try:
         system.parse_settings(config.settings or {}, group)
     except ValueError as error:
@@ -46,6 +32,30 @@ def check_config(system: HostedSystem, config: GroupConfig, member: str) -> Grou
     if entry.role not in system.roles:
         raise ConfigError(f"{member} has the role {entry.role}, which another program runs")
     return entry
+
+
+def _check_members(system: HostedSystem, config: GroupConfig, group: dict[str, tuple[str, ...]]) -> None:
+    """Each member needs a valid name and a known role, and each required role needs a member."""
+    for peer in config.members:
+        if "#" in peer.name or "/" in peer.name or not peer.name:
+            raise ConfigError(f"members: {peer.name!r} is not a valid name; use neither '#' nor '/'")
+        if peer.role not in group:
+            roles = ", ".join(group)
+            raise ConfigError(f"members: the role of {peer.name} is {peer.role!r}; it must be one of {roles}")
+    for role, members in group.items():
+        if not members and role not in system.optional_roles:
+            raise ConfigError(f"members: there is no {role}; {system.name} needs one of each role at least")
+
+
+def _check_rules(system: HostedSystem, config: GroupConfig, names: list[str]) -> None:
+    """The rules to break must exist, and so must the members that are to break them."""
+    if config.break_rule is not None and config.break_rule not in system.rules:
+        raise ConfigError(f"breakRule is {config.break_rule!r}; it must be one of {', '.join(system.rules)}")
+    for name, rule in (config.member_rules or {}).items():
+        if name not in names:
+            raise ConfigError(f"memberRules: {name!r} is not among the members ({', '.join(names)})")
+        if rule not in system.rules:
+            raise ConfigError(f"memberRules: {rule!r} must be one of {', '.join(system.rules)}")
 
 
 def members_by_role(system: HostedSystem, config: GroupConfig) -> dict[str, tuple[str, ...]]:
