@@ -1,70 +1,47 @@
-"""CEL rules of a schema (`x-kubernetes-validations`): messages, transition rules, correlation of lists.
-
-cel-python is slow to import and to compile with, so both wait for the first object that has a rule to answer
-to.
-"""
+"""Applies the CEL rules of a schema (`x-kubernetes-validations`) to objects, as kube-apiserver does."""
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterable
 from functools import lru_cache
 from typing import Any
 
-from faultlab_embedded.schema.structural import INT_OR_STRING, Schema
+from faultlab_embedded.schema.celexpressions import Optional, escape, evaluate, to_cel
+from faultlab_embedded.schema.structural import Schema
 from faultlab_embedded.schema.validation import NOWHERE
 from faultlab_embedded.store.errors import FieldError
 
 RULES = "x-kubernetes-validations"
 MAX_ERRORS = 100
 """An object that breaks more rules than this is refused with the first ones."""
+MAX_REMEMBERED = 128
+"""How many inputs that passed a rule remembers. With one more, it forgets them all."""
 _OLD_SELF = re.compile(r"\boldSelf\b")
 ANY_SELF = re.compile(r"\b(?:self|oldSelf)\b")
 FIELD_OF_SELF = re.compile(r"\b(?:self|oldSelf)\.([A-Za-z_][A-Za-z0-9_]*)\b(?!\s*\()")
-_NO_FIELD = re.compile(r"no such member in mapping: '(.*)'")
 _MISSING = object()
-_REASONS = {
-    "FieldValueInvalid": "FieldValueInvalid",
-    "FieldValueForbidden": "FieldValueForbidden",
-    "FieldValueRequired": "FieldValueRequired",
-    "FieldValueDuplicate": "FieldValueDuplicate",
-}
 
 
 class Rules:
     """All the rules of one schema."""
 
     def __init__(self, schema: Schema) -> None:
-        self._schema = schema
-        self._any = _has_rules(schema)
+        self._root = _Field(schema)
 
     def __bool__(self) -> bool:
-        return self._any
+        return self._root.has_rules
 
     def check(self, obj: Any, old: Any = None) -> list[FieldError]:
         """The errors of an object; `old` is what it replaces, None on creation."""
         errors: list[FieldError] = []
         before = _MISSING if old is None else _as_root(old)
-        for error in _walk(_as_root(obj), before, self._schema, ""):
+        for error in self._root.errors(_as_root(obj), before, ""):
             errors.append(error)
             if len(errors) >= MAX_ERRORS:
                 break
         return errors
-
-
-def _has_rules(schema: Schema, *, transitions_only: bool = False) -> bool:
-    rules = schema.get(RULES) or ()
-    if any(_is_transition(rule) or not transitions_only for rule in rules):
-        return True
-    children = list((schema.get("properties") or {}).values())
-    children += [schema.get("items"), schema.get("additionalProperties")]
-    return any(
-        _has_rules(child, transitions_only=transitions_only) for child in children if isinstance(child, dict)
-    )
-
-
-def _is_transition(rule: dict[str, Any]) -> bool:
-    return _OLD_SELF.search(rule["rule"]) is not None
 
 
 def _as_root(obj: dict[str, Any]) -> dict[str, Any]:
@@ -74,36 +51,62 @@ def _as_root(obj: dict[str, Any]) -> dict[str, Any]:
     return {**obj, "metadata": seen}
 
 
-def _walk(value: Any, old: Any, schema: Schema, path: str) -> Iterable[FieldError]:
-    """Errors of a value and of everything in it.
+class _Field:
+    """One level of a schema, with its rules and the levels below it."""
 
-    Unchanged fields are not revalidated, transition rules apart: a write need not mend what an older schema
-    let in (Kubernetes calls it ratcheting), and a status that changes every second costs no rule of the spec.
-    """
-    if value is None:
-        return
-    unchanged = old is not _MISSING and value == old
-    if unchanged and not _has_rules(schema, transitions_only=True):
-        return
-    for rule in schema.get(RULES) or ():
-        if unchanged and not _is_transition(rule):
-            continue
-        error = _apply(rule, value, old, schema, path)
-        if error is not None:
-            yield error
-    if isinstance(value, dict):
-        properties = schema.get("properties") or {}
-        additional = schema.get("additionalProperties")
+    def __init__(self, schema: Schema) -> None:
+        self._schema = schema
+        self._rules = [_Rule(rule, schema) for rule in schema.get(RULES) or ()]
+        self._properties = {name: _field(child) for name, child in (schema.get("properties") or {}).items()}
+        self._additional = _field(schema.get("additionalProperties"))
+        self._items = _field(schema.get("items"))
+        below = [child for child in (*self._properties.values(), self._additional, self._items) if child]
+        self.has_rules = bool(self._rules or below)
+        self.has_transition_rules: bool = any(rule.is_transition for rule in self._rules) or any(
+            child.has_transition_rules for child in below
+        )
+
+    def errors(self, value: Any, old: Any, path: str) -> Iterable[FieldError]:
+        """Yields the errors of a value and of everything in it.
+
+        Only transition rules apply to an unchanged field. So a write need not repair what an older schema
+        accepted (Kubernetes calls it ratcheting), and a change of the status evaluates few rules of the spec.
+        """
+        if value is None:
+            return
+        unchanged = old is not _MISSING and value == old
+        if unchanged and not self.has_transition_rules:
+            return
+        for rule in self._rules:
+            if unchanged and not rule.is_transition:
+                continue
+            error = rule.error(value, old, path)
+            if error is not None:
+                yield error
+        if isinstance(value, dict):
+            yield from self._errors_of_fields(value, old, path)
+        elif isinstance(value, list) and self._items is not None:
+            for index, item in enumerate(value):
+                yield from self._items.errors(item, _correlated(item, old, self._schema), f"{path}[{index}]")
+
+    def _errors_of_fields(self, value: dict[str, Any], old: Any, path: str) -> Iterable[FieldError]:
         for key, inner in value.items():
-            child = properties.get(key, additional)
-            if isinstance(child, dict):
-                was = old.get(key, _MISSING) if isinstance(old, dict) else _MISSING
-                below = f"{path}.{key}" if path else key
-                yield from _walk(inner, was, child, below if key in properties else f"{path}[{key}]")
-    elif isinstance(value, list) and isinstance(schema.get("items"), dict):
-        for index, inner in enumerate(value):
-            was = _correlated(inner, old, schema)
-            yield from _walk(inner, was, schema["items"], f"{path}[{index}]")
+            child = self._properties.get(key, self._additional)
+            if child is None:
+                continue
+            was = old.get(key, _MISSING) if isinstance(old, dict) else _MISSING
+            if key in self._properties:
+                yield from child.errors(inner, was, f"{path}.{key}" if path else key)
+            else:
+                yield from child.errors(inner, was, f"{path}[{key}]")
+
+
+def _field(schema: object) -> _Field | None:
+    """Returns the level for a schema, or None if there is no rule in it or below it."""
+    if not isinstance(schema, dict):
+        return None
+    field = _Field(schema)
+    return field if field.has_rules else None
 
 
 def _correlated(item: Any, old: Any, schema: Schema) -> Any:
@@ -119,37 +122,66 @@ def _correlated(item: Any, old: Any, schema: Schema) -> Any:
     return next((was for was in old if [was.get(key) for key in keys] == wanted), _MISSING)
 
 
-def _apply(rule: dict[str, Any], value: Any, old: Any, schema: Schema, path: str) -> FieldError | None:
-    text = rule["rule"]
-    known = old is not _MISSING and old is not None
-    transition = _is_transition(rule)
-    optional = bool(rule.get("optionalOldSelf"))
-    if transition and not known and not optional:
+class _Rule:
+    """One rule at its place in a schema.
+
+    An evaluation takes about a millisecond, and most objects agree in most of the fields that a rule reads.
+    So the rule remembers a hash of each input that passed.
+    """
+
+    def __init__(self, rule: dict[str, Any], schema: Schema) -> None:
+        self._rule = rule
+        self._schema = schema
+        self._text: str = rule["rule"]
+        self._passed: set[bytes] = set()
+        self.is_transition = _OLD_SELF.search(self._text) is not None
+
+    def error(self, value: Any, old: Any, path: str) -> FieldError | None:
+        """Returns why the value breaks the rule, or None. A rule that cannot be evaluated is broken."""
+        seen = _seen(self._text, value)
+        seen_before = None if old is _MISSING else _seen(self._text, old)
+        if seen_before is None and self.is_transition and not self._rule.get("optionalOldSelf"):
+            return None
+        if not self.is_transition and seen == seen_before:
+            return None
+        # repr() tells 1, 1.0 and True apart, as CEL does and == does not.
+        digest = hashlib.sha256(repr((seen, seen_before)).encode()).digest()
+        if digest in self._passed:
+            return None
+        activation = self._activation(seen, seen_before)
+        result, problem = evaluate(self._text, activation)
+        if result is not True:
+            return self._refusal(activation, problem, path)
+        if len(self._passed) >= MAX_REMEMBERED:
+            self._passed.clear()
+        self._passed.add(digest)
         return None
-    seen = _seen(text, value)
-    if known and not transition and seen == _seen(text, old):
-        return None
-    activation = {"self": _to_cel(seen, schema)}
-    if known or optional:
-        before = _to_cel(_seen(text, old), schema) if known else None
-        activation["oldSelf"] = Optional(before) if optional else before
-    passed, problem = _evaluate(text, activation)
-    if passed is True:
-        return None
-    where = path + _suffix(rule.get("fieldPath", "")) or NOWHERE
-    shown = schema.get("type", "")
-    if problem:
-        failure_text = f"{problem} evaluating rule: {rule.get('message') or text}"
-        return FieldError.invalid(where, shown, failure_text)
-    reason = _REASONS.get(rule.get("reason", ""), "FieldValueInvalid")
-    message = _message(rule, activation)
-    if reason == "FieldValueForbidden":
-        return FieldError.forbidden(where, message)
-    if reason == "FieldValueRequired":
-        return FieldError.required(where, message)
-    if reason == "FieldValueDuplicate":
-        return FieldError.duplicate(where, shown)
-    return FieldError.invalid(where, shown, message)
+
+    def _activation(self, value: Any, old: Any) -> dict[str, Any]:
+        """Returns the variables of the expression. `old` is None if there was no value before."""
+        activation = {"self": to_cel(value, self._schema)}
+        if self._rule.get("optionalOldSelf"):
+            activation["oldSelf"] = Optional(to_cel(old, self._schema))
+        elif old is not None:
+            activation["oldSelf"] = to_cel(old, self._schema)
+        return activation
+
+    def _refusal(self, activation: dict[str, Any], problem: str | None, path: str) -> FieldError:
+        rule = self._rule
+        where = path + _suffix(rule.get("fieldPath", "")) or NOWHERE
+        shown = self._schema.get("type", "")
+        if problem:
+            failure_text = f"{problem} evaluating rule: {rule.get('message') or self._text}"
+            return FieldError.invalid(where, shown, failure_text)
+        reason = rule.get("reason")
+        message = _message(rule, activation)
+        if reason == "FieldValueForbidden":
+            return FieldError.forbidden(where, message)
+        if reason == "FieldValueRequired":
+            return FieldError.required(where, message)
+        if reason == "FieldValueDuplicate":
+            return FieldError.duplicate(where, shown)
+        return FieldError.invalid(where, shown, message)
 
 
 def _seen(rule: str, value: Any) -> Any:
@@ -175,182 +207,7 @@ def _suffix(field_path: str) -> str:
 
 def _message(rule: dict[str, Any], activation: dict[str, Any]) -> str:
     if rule.get("messageExpression"):
-        text, problem = _evaluate(rule["messageExpression"], activation)
+        text, problem = evaluate(rule["messageExpression"], activation)
         if problem is None and isinstance(text, str) and text.strip() and "\n" not in text:
             return str(text)
     return str(rule.get("message") or f"failed rule: {rule['rule']}").strip()
-
-
-def _evaluate(text: str, activation: dict[str, Any]) -> tuple[Any, str | None]:
-    """The value of an expression, or what went wrong: a rule that cannot be evaluated refuses the object."""
-    import celpy
-
-    try:
-        result = compiled(text).evaluate(activation)
-    except celpy.CELEvalError as error:
-        return None, _error_text(error)
-    if isinstance(result, celpy.celtypes.BoolType):
-        return bool(result), None
-    return result, None
-
-
-def _error_text(error: Exception) -> str:
-    """Describes an evaluation error, in Kubernetes' wording where that is known."""
-    cause = error.__cause__
-    while cause is not None and cause.__cause__ is not None:
-        cause = cause.__cause__
-    if isinstance(cause, IndexError) and cause.args:
-        return f"index out of bounds: {cause.args[0]}"
-    if isinstance(cause, KeyError) and cause.args:
-        return f"no such key: {cause.args[0]}"
-    if isinstance(cause, ZeroDivisionError):
-        return "division by zero"
-    text = str(error.args[0] if error.args else error).partition(" (in activation")[0]
-    return _NO_FIELD.sub(r"no such key: \1", text)
-
-
-class Optional:
-    """`oldSelf` of a rule with optionalOldSelf: asked with hasValue(), value() and orValue(other)."""
-
-    def __init__(self, held: Any) -> None:
-        self.held = held
-
-
-@lru_cache(maxsize=512)
-def compiled(text: str) -> Any:
-    """A compiled expression; ValueError where it is none."""
-    import celpy
-
-    environment = _environment()
-    try:
-        return environment.program(environment.compile(text), functions=_FUNCTIONS)
-    except celpy.CELParseError as error:
-        raise ValueError(str(error.args[0] if error.args else error)) from error
-
-
-@lru_cache(maxsize=1)
-def _environment() -> Any:
-    import celpy
-
-    # The interpreted runner: the compiled one of 0.5 gets `!has(...)` wrong.
-    return celpy.Environment()
-
-
-def _has_value(optional: Any) -> Any:
-    from celpy import celtypes
-
-    return celtypes.BoolType(optional.held is not None)
-
-
-def _value(optional: Any) -> Any:
-    from celpy import CELEvalError
-
-    if optional.held is None:
-        raise CELEvalError("optional.none() dereference")
-    return optional.held
-
-
-_FUNCTIONS = {
-    "hasValue": _has_value,
-    "value": _value,
-    "orValue": lambda optional, other: other if optional.held is None else optional.held,
-}
-
-
-def _to_cel(value: Any, schema: Schema | None) -> Any:
-    """A JSON value as CEL sees it through its schema: numbers, times and durations get their own types."""
-    from celpy import celtypes
-
-    schema = schema or {}
-    if value is None:
-        return None
-    if isinstance(value, bool):
-        return celtypes.BoolType(value)
-    if isinstance(value, int | float) and not -(2**63) <= value < 2**63:
-        return celtypes.DoubleType(str(value))  # Go also decodes a number beyond int64 as a float.
-    if isinstance(value, int | float) and not schema.get(INT_OR_STRING):
-        whole = schema.get("type") == "integer" or (schema.get("type") != "number" and isinstance(value, int))
-        return celtypes.IntType(int(value)) if whole else celtypes.DoubleType(value)
-    if isinstance(value, int | float):
-        return celtypes.IntType(value)
-    if isinstance(value, str):
-        return _text_to_cel(value, schema.get("format"))
-    if isinstance(value, list):
-        items = schema.get("items")
-        return _list_type()([_to_cel(item, items if isinstance(items, dict) else None) for item in value])
-    properties = schema.get("properties") or {}
-    additional = schema.get("additionalProperties")
-    known = {} if isinstance(additional, bool) or additional is None else additional
-    return celtypes.MapType(
-        {
-            celtypes.StringType(escape(key) if key in properties else key): _to_cel(
-                inner, properties.get(key, known)
-            )
-            for key, inner in value.items()
-        }
-    )
-
-
-@lru_cache(maxsize=1)
-def _list_type() -> Any:
-    """A list whose index is checked: Python's would take -1 for the last item."""
-    from celpy import celtypes
-
-    class List(celtypes.ListType):  # type: ignore[misc]
-        def __getitem__(self, index: Any) -> Any:
-            if isinstance(index, int) and not 0 <= index < len(self):
-                raise IndexError(int(index))
-            return super().__getitem__(index)
-
-    return List
-
-
-def _text_to_cel(value: str, form: str | None) -> Any:
-    from celpy import celtypes
-
-    if form == "date-time":
-        return celtypes.TimestampType(value)
-    if form == "duration":
-        return celtypes.DurationType(value)
-    return celtypes.StringType(value)
-
-
-_KEYWORDS = frozenset(
-    [
-        "true",
-        "false",
-        "null",
-        "in",
-        "as",
-        "break",
-        "const",
-        "continue",
-        "else",
-        "for",
-        "function",
-        "if",
-        "import",
-        "let",
-        "loop",
-        "package",
-        "namespace",
-        "return",
-        "var",
-        "void",
-        "while",
-    ]
-)
-
-
-def escape(name: str) -> str:
-    """A property's name as an identifier of CEL (Kubernetes' escaping rules)."""
-    if name in _KEYWORDS:
-        return f"__{name}__"
-    for plain, escaped in (
-        ("__", "__underscores__"),
-        (".", "__dot__"),
-        ("-", "__dash__"),
-        ("/", "__slash__"),
-    ):
-        name = name.replace(plain, escaped)
-    return name

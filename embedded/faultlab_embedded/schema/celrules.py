@@ -10,7 +10,8 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
-from faultlab_embedded.schema.cel import ANY_SELF, FIELD_OF_SELF, RULES, compiled, escape
+from faultlab_embedded.schema.cel import ANY_SELF, FIELD_OF_SELF, RULES
+from faultlab_embedded.schema.celexpressions import compiled, escape
 from faultlab_embedded.schema.structural import EMBEDDED, PRESERVE, Schema
 from faultlab_embedded.store.errors import FieldError
 

@@ -35,7 +35,7 @@ _NO_BASE64 = re.compile(r"[^A-Za-z0-9+/=\r\n]")
 
 
 def type_error(value: Any, schema: Schema, struct: str = "", path: str = "") -> str | None:
-    """The first value, in the order of the document, that does not fit; None where all do.
+    """Returns Go's error for the first value, in the order of the document, that does not fit; or None.
 
     `struct` and `path`: the innermost Go type around the value, and the fields that lead to it.
     """
@@ -45,20 +45,34 @@ def type_error(value: Any, schema: Schema, struct: str = "", path: str = "") -> 
         return _own_decoder(value, schema, struct, path)
     kind = schema.get("type")
     if kind == "array" and isinstance(value, list):
-        items = schema.get("items") or {}
-        return next((text for item in value if (text := type_error(item, items, struct, path))), None)
+        return _of_array(value, schema, struct, path)
     if kind in (None, "object") and isinstance(value, dict):
         return _of_object(value, schema, struct, path)
-    if kind == "string" and isinstance(value, str):
-        return _of_text(value, schema)
-    if kind == "boolean" and isinstance(value, bool):
+    if kind is None:
         return None
-    if kind in ("integer", "number") and isinstance(value, int | float) and not isinstance(value, bool):
-        most = _LIMITS[schema.get("format") or "int64"] if kind == "integer" else None
-        if most is None or (isinstance(value, int) and -most <= value < most):
+    return _of_scalar(value, schema, struct, path)
+
+
+def _of_array(value: list[Any], schema: Schema, struct: str, path: str) -> str | None:
+    items = schema.get("items") or {}
+    for item in value:
+        if text := type_error(item, items, struct, path):
+            return text
+    return None
+
+
+def _of_scalar(value: Any, schema: Schema, struct: str, path: str) -> str | None:
+    kind, found = schema["type"], json_type(value)
+    if (kind, found) == ("string", "string"):
+        return _of_text(value, schema)
+    if (kind, found) in (("boolean", "bool"), ("number", "number")):
+        return None
+    if (kind, found) == ("integer", "number"):
+        limit = _LIMITS[schema.get("format") or "int64"]
+        if isinstance(value, int) and -limit <= value < limit:
             return None
-        return mismatch(f"number {value}", go_type(schema), struct, path)
-    return None if kind is None else mismatch(json_type(value), go_type(schema), struct, path)
+        found = f"number {value}"
+    return mismatch(found, go_type(schema), struct, path)
 
 
 def _of_object(value: dict[str, Any], schema: Schema, struct: str, path: str) -> str | None:

@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 
+from faultlab_embedded.schema import cel
+from faultlab_embedded.schema.celexpressions import evaluate
 from faultlab_embedded.store.errors import ApiError, Forbidden, Invalid, NotFound
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry, Write
@@ -214,6 +216,32 @@ def test_a_rule_that_cannot_be_evaluated_refuses() -> None:
         }
     )
     assert "evaluating rule: no" in refusal(registry, {"a": "x"})
+
+
+def test_a_rule_that_has_passed_is_evaluated_again_for_any_other_input(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    evaluated = []
+
+    def counted(text: str, activation: dict[str, Any]) -> Any:
+        evaluated.append(text)
+        return evaluate(text, activation)
+
+    monkeypatch.setattr(cel, "evaluate", counted)
+    monkeypatch.setattr(cel, "MAX_REMEMBERED", 2)
+    checks = [rule("type(self) == int"), rule("self >= oldSelf")]
+    rules = cel.Rules({"properties": {"n": {"x-kubernetes-validations": checks}}})
+
+    assert rules.check({"n": 1}) == rules.check({"n": 1}) == []
+    assert len(evaluated) == 1
+    for equal_in_python in (1.0, True, 1.0):
+        assert rules.check({"n": equal_in_python})
+    assert not rules.check({"n": 2}, old={"n": 1})
+    assert rules.check({"n": 2}, old={"n": 3})
+
+    evaluated.clear()
+    assert not rules.check({"n": 1})
+    assert evaluated, "it remembers only so many inputs"
 
 
 def test_an_old_object_need_not_mend_what_a_new_rule_forbids() -> None:
