@@ -5,6 +5,7 @@ The server names the path alone. The lab's own kinds are known here by their gen
 
 import difflib
 import re
+from functools import cache
 from typing import Any, Final
 
 MAX_NAMED: Final = 16
@@ -38,14 +39,18 @@ def _instead(kind: str, path: str) -> str:
     return f"{where} has {', '.join(there)}" if 0 < len(there) <= MAX_NAMED else ""
 
 
-def _fields(kind: str, path: list[str]) -> list[str]:
-    """Returns the kind's fields at the path; none for an unknown kind."""
+@cache
+def _schemas() -> dict[str, Any]:
+    """Returns the schema of each of the lab's kinds. They are shared: do not change them."""
     from faultlab_kube.crds import load_crds  # deferred to keep start-up fast
 
-    own = [crd for crd in load_crds() if crd["spec"]["names"]["kind"] == kind]
-    if not own:
-        return []
-    schema: Any = own[0]["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    specs = [crd["spec"] for crd in load_crds()]
+    return {spec["names"]["kind"]: spec["versions"][0]["schema"]["openAPIV3Schema"] for spec in specs}
+
+
+def _fields(kind: str, path: list[str]) -> list[str]:
+    """Returns the kind's fields at the path; none for an unknown kind."""
+    schema = _schemas().get(kind, {})
     for name in path:
         schema = schema.get("items", {}) if name == "[]" else schema.get("properties", {}).get(name, {})
     return sorted(schema.get("properties", {}))

@@ -1,8 +1,11 @@
 """Validates objects as an API server does, for simulations, which have none."""
 
+from functools import cache
+
 from faultlab_cli.cluster.fields import with_fields
 from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
+from faultlab_embedded.store.catalog import Resource
 from faultlab_embedded.store.custom import custom_resource
 from faultlab_embedded.store.errors import ApiError, NotFound
 from faultlab_embedded.store.open import open_registry
@@ -12,6 +15,12 @@ from faultlab_kube.crds import load_crds
 _CHECK = Write(dry_run=True, strict=True)
 
 
+@cache
+def _lab_resources() -> tuple[Resource, ...]:
+    # Not created as objects: that would check the CRDs themselves, which takes a second and is tested.
+    return tuple(custom_resource(crd) for crd in load_crds())
+
+
 class Admission:
     """The embedded world's checks, with the lab's generated CRDs and one namespace; nothing is kept."""
 
@@ -19,9 +28,8 @@ class Admission:
         """Raises CliError where there can be no such namespace."""
         self._namespace = namespace
         self._registry = open_registry(None)
-        # Not created as objects: that would check the CRDs themselves, which takes a second and is tested.
-        for crd in load_crds():
-            self._registry.catalog.add(custom_resource(crd))
+        for resource in _lab_resources():
+            self._registry.catalog.add(resource)
         if self._registry.find("namespaces", None, namespace) is None:
             try:
                 self._registry.create("namespaces", {"metadata": {"name": namespace}})

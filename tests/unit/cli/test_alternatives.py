@@ -1,7 +1,6 @@
 """A scenario's alternatives: the library's are complete and valid, and running one proves its promise."""
 
 import contextlib
-import functools
 import json
 import os
 import shlex
@@ -19,7 +18,6 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
 from faultlab_cli.simulated.admission import Admission
-from faultlab_kube.crds import load_crds
 from faultlab_operator.judge.lesson.remedies import remedies
 from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.scenario.dry_run import unsupported_expectations
@@ -29,7 +27,6 @@ from faultlab_operator.scenario.resource import Scenario
 LIBRARY: dict[str, Any] = {
     name: Request(Path(name)).load()[0] for name in SCENARIOS.names() if "anomaly:" in SCENARIOS.text(name)
 }
-READ_CRDS = functools.cache(load_crds)
 STALE: dict[str, Any] = yaml.safe_load("""
 apiVersion: faultlab.dev/v1alpha1
 kind: Scenario
@@ -57,7 +54,6 @@ spec:
 @pytest.fixture(autouse=True)
 def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("faultlab_cli.simulated.admission.load_crds", READ_CRDS)
 
 
 @pytest.fixture(scope="module")

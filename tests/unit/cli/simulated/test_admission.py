@@ -1,6 +1,5 @@
 """A simulation refuses what an API server refuses, before it starts."""
 
-import functools
 from copy import deepcopy
 from pathlib import Path
 from typing import Any
@@ -12,19 +11,11 @@ from rich.console import Console
 from faultlab_cli.errors import CliError
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.run import simulate_scenario
-from faultlab_kube.crds import load_crds
 
 from tests.support import ROOT
 
 SCENARIO = ROOT / "chaos" / "scenarios" / "raft-leader-partition.yaml"
 EXAMPLE: dict[str, Any] = yaml.safe_load(SCENARIO.read_text())
-READ_CRDS = functools.cache(load_crds)
-
-
-@pytest.fixture(autouse=True)
-def _crds_read_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Reading their YAML takes longer than all else here."""
-    monkeypatch.setattr("faultlab_cli.simulated.admission.load_crds", READ_CRDS)
 
 
 def scenario(path: str = "", **changes: Any) -> dict[str, Any]:
