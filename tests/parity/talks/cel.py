@@ -5,14 +5,13 @@ from __future__ import annotations
 import copy
 from typing import Any
 
-import yaml
-
 from faultlab_operator.api.generate import load_crds
 
 from tests.parity.conversation import Step, apply, delete, get, merge_patch, post, put, talk
 from tests.parity.declared import Match, declared
 from tests.parity.samples import crd, custom
 from tests.support import ROOT
+from tests.support.yaml_files import read_yaml
 
 SPECS = ROOT / "tests/unit/operator/api"
 OURS = "rules.parity.example.dev"
@@ -38,7 +37,7 @@ def _tried(resource: dict[str, Any]) -> Step:
 
 
 def _specs(file: str) -> list[Step]:
-    return [_tried(case["resource"]) for case in yaml.safe_load((SPECS / file).read_text())]
+    return [_tried(case["resource"]) for case in read_yaml(SPECS / file)]
 
 
 def _cluster(**spec: Any) -> dict[str, Any]:

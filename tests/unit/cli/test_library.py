@@ -6,7 +6,6 @@ import tomllib
 from pathlib import Path
 
 import pytest
-import yaml
 from typer.testing import CliRunner
 
 from faultlab_cli import library
@@ -17,6 +16,7 @@ from faultlab_cli.main import app
 from faultlab_cli.runs.scenario_file import load_scenario
 
 from tests.support import ROOT
+from tests.support.yaml_files import read_yaml
 
 NAME = "raft-leader-partition"
 
@@ -62,8 +62,9 @@ def test_the_list_has_a_sentence_for_each_and_show_prints_the_file(shelf: Shelf)
         name, sentence = line.split(maxsplit=1)
         assert re.search(r"[^.?][.?]$", sentence), "the opening comment's first sentence"
         shown = CliRunner().invoke(app, [shelf.plural, "show", name]).stdout
-        assert yaml.safe_load(shown)["apiVersion"] == "faultlab.dev/v1alpha1"
-        assert shown == (shelf.folder / f"{name}.yaml").read_text()
+        file = shelf.folder / f"{name}.yaml"
+        assert shown == file.read_text()
+        assert read_yaml(file)["apiVersion"] == "faultlab.dev/v1alpha1"
 
 
 @pytest.mark.parametrize("shelf", [SCENARIOS, FAULTS], ids=lambda shelf: shelf.plural)

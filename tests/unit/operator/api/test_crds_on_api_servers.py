@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any, get_args
 
 import pytest
-import yaml
 
 from faultlab_operator.api import API_VERSION, KINDS, Scenario
 from faultlab_operator.faults.partition.resource import TopologyType
@@ -14,11 +13,12 @@ from faultlab_operator.resources.quantity import quantity
 from faultlab_operator.scenario.manifests import everything
 
 from tests.support import ROOT
+from tests.support.yaml_files import read_all_yaml, read_yaml
 
 HERE = Path(__file__).parent
-GOOD = yaml.safe_load((HERE / "good_specs.yaml").read_text())
-BAD = yaml.safe_load((HERE / "bad_specs.yaml").read_text())
-BAD_PARTS = yaml.safe_load((HERE / "bad_parts.yaml").read_text())
+GOOD = read_yaml(HERE / "good_specs.yaml")
+BAD = read_yaml(HERE / "bad_specs.yaml")
+BAD_PARTS = read_yaml(HERE / "bad_parts.yaml")
 MANIFESTS = [
     file
     for folder in ("chaos/faults", "chaos/scenarios", "tests/e2e/broken", "tests/e2e/scenarios")
@@ -58,7 +58,7 @@ def test_defaults_of_the_server_are_those_of_the_models(api: Any, case: dict[str
 
 @pytest.mark.parametrize("file", MANIFESTS, ids=lambda file: file.stem)
 def test_every_manifest_that_the_project_offers_is_taken(api: Any, file: Path) -> None:
-    for manifest in yaml.safe_load_all(file.read_text()):
+    for manifest in read_all_yaml(file):
         answer = api.create(whole(manifest))
         assert answer.accepted, answer.message
         parts = everything(Scenario.parse(answer.obj), seed=1) if manifest["kind"] == "Scenario" else []
@@ -67,7 +67,7 @@ def test_every_manifest_that_the_project_offers_is_taken(api: Any, file: Path) -
 
 
 def test_every_topology_has_a_manifest_to_start_from() -> None:
-    faults = [yaml.safe_load(file.read_text()) for file in (ROOT / "chaos/faults").glob("*.yaml")]
+    faults = [read_yaml(file) for file in (ROOT / "chaos/faults").glob("*.yaml")]
     shown = {fault["spec"]["topology"]["type"] for fault in faults if fault["kind"] == "NetworkPartition"}
     assert shown == set(get_args(TopologyType))
 
@@ -230,8 +230,8 @@ def test_unknown_fields_are_pruned(api: Any) -> None:
 
 CHILDREN = [
     pytest.param(child, id=f"{file.stem} {child['kind']}")
-    for file in sorted((HERE.parent / "operator_render" / "golden").glob("*.yaml"))
-    for child in yaml.safe_load_all(file.read_text())
+    for file in sorted((HERE.parent / "children" / "golden").iterdir())
+    for child in read_all_yaml(file)
 ]
 
 

@@ -1,12 +1,13 @@
 """The models alone: durations, generated files, what a structural schema may contain."""
 
+import functools
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from faultlab_operator.api import KINDS, Duration
+from faultlab_operator.api import KINDS, Duration, generate
 from faultlab_operator.api.generate import crd, load_crds, main
 from faultlab_operator.faults import FAULTS
 
@@ -52,6 +53,16 @@ def test_what_is_no_duration_is_refused_with_what_to_write(text: str) -> None:
         Duration(text)
 
 
+RENDER_ONCE = functools.cache(generate.render)
+
+
+@pytest.fixture
+def rendered_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Rendering all CRDs takes a second, and gives the same each time."""
+    monkeypatch.setattr(generate, "render", RENDER_ONCE)
+
+
+@pytest.mark.usefixtures("rendered_once")
 def test_crd_files_are_what_the_models_say() -> None:
     assert main(["--check"]) == 0, "run `make generate`"
     assert sorted(made["metadata"]["name"] for made in load_crds()) == sorted(
@@ -59,6 +70,7 @@ def test_crd_files_are_what_the_models_say() -> None:
     )
 
 
+@pytest.mark.usefixtures("rendered_once")
 def test_check_notices_a_file_that_was_changed_is_missing_or_too_many(tmp_path: Path) -> None:
     folder = str(tmp_path)
     assert main(["--check", "--output", folder]) == 1
@@ -81,15 +93,14 @@ def nodes(schema: dict[str, Any], path: str) -> Iterator[tuple[str, dict[str, An
             yield from nodes(schema[key], f"{path}[]")
 
 
-SCHEMAS = [
-    pytest.param(crd(kind)["spec"]["versions"][0]["schema"]["openAPIV3Schema"], id=name)
-    for name, kind in KINDS.items()
-]
+@functools.cache
+def schema_of(kind: str) -> dict[str, Any]:
+    return crd(KINDS[kind])["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
 
 
-@pytest.mark.parametrize("schema", SCHEMAS)
-def test_schema_is_structural_and_everything_in_it_is_bounded(schema: dict[str, Any]) -> None:
-    for path, node in nodes(schema, ""):
+@pytest.mark.parametrize("kind", KINDS)
+def test_schema_is_structural_and_everything_in_it_is_bounded(kind: str) -> None:
+    for path, node in nodes(schema_of(kind), ""):
         if node.get("x-kubernetes-int-or-string"):
             assert "type" not in node, path
             assert "maxLength" in node, path
@@ -109,17 +120,17 @@ def test_schema_is_structural_and_everything_in_it_is_bounded(schema: dict[str, 
             assert "maxProperties" in node, path
 
 
-@pytest.mark.parametrize("schema", SCHEMAS)
-def test_every_rule_has_a_message_on_one_line(schema: dict[str, Any]) -> None:
-    for path, node in nodes(schema, ""):
+@pytest.mark.parametrize("kind", KINDS)
+def test_every_rule_has_a_message_on_one_line(kind: str) -> None:
+    for path, node in nodes(schema_of(kind), ""):
         for rule in node.get("x-kubernetes-validations", []):
             assert rule["message"], path
             assert "\n" not in rule["message"], path
 
 
 def test_no_key_is_a_boolean_to_yaml() -> None:
-    for schema in SCHEMAS:
-        for path, node in nodes(schema.values[0], ""):  # type: ignore[arg-type]
+    for kind in KINDS:
+        for path, node in nodes(schema_of(kind), ""):
             assert not {"y", "n", "yes", "no", "on", "off"} & node.get("properties", {}).keys(), path
 
 
@@ -132,7 +143,7 @@ def test_cluster_can_be_scaled_in_the_api_and_shows_its_columns() -> None:
 
 @pytest.mark.parametrize("kind", FAULTS)
 def test_paused_is_the_only_mutable_field_of_a_fault(kind: str) -> None:
-    schema = crd(KINDS[kind])["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    schema = schema_of(kind)
     rules = " ".join(each["rule"] for each in schema["x-kubernetes-validations"])
     fields = schema["properties"]["spec"]["properties"]
     assert [name for name in fields if f"self.spec.{name} == oldSelf.spec.{name} " not in rules] == ["paused"]
