@@ -1,7 +1,7 @@
 """How long random tests look: `make unit` at a few examples, always the same; `make soak` at many new ones.
 
-`FAULTLAB_FUZZ=50 pytest tests/unit/fuzz` looks fifty times as long. A failure prints the example; hypothesis
-tries it again first at the next run.
+`FAULTLAB_FUZZ=50 pytest -m "hypothesis or seeds" tests/unit` looks fifty times as long. A failure prints the
+example; hypothesis tries it again first at the next run.
 """
 
 import os

@@ -5,12 +5,14 @@ import itertools
 import re
 import sys
 from collections import Counter
+from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
 import pytest
 
 from faultlab.course import catalogue, facts, play
+from faultlab.course.documents import LessonOutcome
 from faultlab.course.lesson import Lesson
 from faultlab.course.run import Run, Value
 from faultlab_cli.alternatives.variants import Request, as_requested
@@ -58,12 +60,41 @@ def check_comparison(lesson: Lesson, run: Run, other: Run) -> None:
     assert compared.paragraphs, about
 
 
-def played(lesson: Lesson, runs: list[Run], answers: str, monkeypatch: pytest.MonkeyPatch) -> str:
-    monkeypatch.setattr(sys, "stdin", io.StringIO(answers))
-    dialogue, remaining = Dialogue(), iter(runs)
+class Transcript(Dialogue):
+    """Keeps the paragraphs and draws nothing. Laying out text and tables takes most of a lesson's time."""
+
+    def __init__(self, answers: list[int]) -> None:
+        super().__init__()
+        self.console.print = lambda *_, **__: None
+        self.answers = iter(answers)
+        self.paced = False
+        self.paragraphs: list[str] = []
+
+    def say(self, *paragraphs: str, style: str = "") -> None:  # noqa: ARG002
+        self.paragraphs += paragraphs
+
+    def choose(self, _answers: Sequence[str]) -> int:
+        return next(self.answers)
+
+
+def take(lesson: Lesson, runs: list[Run], dialogue: Dialogue) -> None:
+    remaining = iter(runs)
+    sitting.take(lesson, runs[0].settings, lambda _settings: next(remaining), dialogue)
+
+
+def on_a_terminal(lesson: Lesson, runs: list[Run], typed: str, monkeypatch: pytest.MonkeyPatch) -> str:
+    monkeypatch.setattr(sys, "stdin", io.StringIO(typed))
+    dialogue = Dialogue()
     with dialogue.console.capture() as captured:
-        sitting.take(lesson, runs[0].settings, lambda _settings: next(remaining), dialogue)
+        take(lesson, runs, dialogue)
     return " ".join(re.sub(r"\x1b\[[\d;]*m", "", captured.get()).split())
+
+
+def check_replies(text: str, outcome: LessonOutcome, predicted: int, observed: int) -> None:
+    assert " ".join(outcome.observations[observed].paragraphs) in text
+    assert " ".join(outcome.predictions[predicted].paragraphs) in text
+    assert text.endswith(outcome.too_simple)
+    assert not PLACEHOLDER.search(text)
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -76,19 +107,21 @@ def test_a_lesson_is_played_to_its_end_with_each_answer_and_both_settings(
         check_outcome(lesson, run)
     check_comparison(lesson, *runs)
     assert any(row.differs for row in play.side_by_side(lesson, *runs).rows), "step 6 changes no fact"
-    assert not PLACEHOLDER.search(played(lesson, runs, "a\na\n", monkeypatch))
 
-    # Drawing takes most of the time, and the steps do not depend on the answers.
+    # The steps do not depend on the answers or on the order of the runs, so they are drawn once.
     short = [msgspec.structs.replace(run, steps=(), series=()) for run in runs]
+    text = on_a_terminal(lesson, runs, "a\na\n", monkeypatch)
+    check_replies(text, play.outcome(lesson, runs[0]), 0, 0)
+    text = on_a_terminal(lesson, short[::-1], "2\n2\n", monkeypatch)
+    check_replies(text, play.outcome(lesson, runs[1]), 1, 1)
+
     for both in (short, short[::-1]):
         outcome = play.outcome(lesson, both[0])
         for index in range(max(len(outcome.predictions), len(outcome.observations))):
             predicted, observed = index % len(outcome.predictions), index % len(outcome.observations)
-            text = played(lesson, both, f"{predicted + 1}\n{observed + 1}\n", monkeypatch)
-            assert " ".join(outcome.observations[observed].paragraphs) in text
-            assert " ".join(outcome.predictions[predicted].paragraphs) in text
-            assert text.endswith(outcome.too_simple)
-            assert not PLACEHOLDER.search(text)
+            transcript = Transcript([predicted, observed])
+            take(lesson, both, transcript)
+            check_replies(" ".join(transcript.paragraphs), outcome, predicted, observed)
 
 
 @pytest.fixture(scope="module")

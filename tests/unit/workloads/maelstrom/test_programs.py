@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import re
 import shutil
 import signal
@@ -424,12 +425,18 @@ def test_the_python_starter_passes_echo_and_overwrites_nothing():
     assert (Path("main.go").read_text(), Path("go.mod").exists()) == ("mine", False)
 
 
+def go_build():
+    """Go first compiles its standard library. Without optimisations and debug data that is much faster."""
+    command = ["go", "build", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-w", "-o", "node", "."]
+    subprocess.run(command, env={**os.environ, "GOGC": "400"}, check=True)
+
+
 @needs_go
 @pytest.mark.timeout(600)
 def test_the_go_starter_builds_without_a_download_and_passes_echo(monkeypatch):
     monkeypatch.setenv("GOPROXY", "off")
     assert "go build -o node ." in faultlab_test("--init", "go").stdout
-    subprocess.run(["go", "build", "-o", "node", "."], check=True)
+    go_build()
     assert faultlab_test(*ECHO, "--bin", "./node").exit_code == 0
 
 
@@ -437,7 +444,7 @@ def test_the_go_starter_builds_without_a_download_and_passes_echo(monkeypatch):
 @pytest.mark.timeout(600)
 def test_a_node_on_maelstroms_go_library_passes_a_partitioned_broadcast(monkeypatch, tmp_path):
     shutil.copytree(ROOT / "tests" / "nodes" / "go", tmp_path, dirs_exist_ok=True)
-    subprocess.run(["go", "build", "-o", "node", "."], check=True)
+    go_build()
     options = ["-w", "broadcast", "--node-count", 3, "--rate", 50, "--nemesis", "partition", "--no-shrink"]
     # A busy machine may need longer until the cut has dropped a message, and the nodes have made up for it.
     for seconds in (1, 5, 30):

@@ -3,7 +3,7 @@
 import asyncio
 import gc
 import json
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -262,6 +262,15 @@ def resident_bytes() -> int:
     return int(pages) * 4096
 
 
+@pytest.fixture
+def without_garbage_collection() -> Iterator[None]:
+    """Memory that other tests' garbage sets free would hide growth."""
+    gc.disable()
+    yield
+    gc.enable()
+
+
+@pytest.mark.usefixtures("without_garbage_collection")
 @pytest.mark.parametrize("chunk", [1 << 30, 7])
 @pytest.mark.parametrize(
     "unit",
@@ -273,7 +282,6 @@ def resident_bytes() -> int:
 def test_what_a_connection_holds_is_bounded_whatever_is_declared(unit: bytes, chunk: int) -> None:
     """More than the largest request, by somebody who means no good: some requests' worth is kept at most."""
     parser = RequestParser()
-    gc.collect()
     before = resident_bytes()
     sent = unit * min(100_000, (MAX_REQUEST_BYTES + 100_000 if chunk > 7 else 40_000) // len(unit))
     try:

@@ -1,22 +1,26 @@
 """1,008 damaged logs: the right decision for each, by where the damage lies."""
 
-from collections import Counter
-
 import pytest
 
 from faultlab.systems.raft.core.messages import Entry, HardState
 from faultlab.systems.raft.storage.errors import DamagedLog
 
-from tests.unit.workloads.systems.raft.storage.damage import KINDS, PLACES, SEEDS_EACH, make_case
-
-CASES = [(kind, where, seed) for kind in KINDS for where in PLACES for seed in range(SEEDS_EACH)]
+from tests.unit.workloads.systems.raft.storage.damage import KINDS, PLACES, SEEDS_EACH, Case, make_case
 
 
-@pytest.mark.parametrize(("kind", "where", "seed"), CASES)
-def test_a_damaged_log_is_refused_or_cut_off_by_where_the_damage_lies(
-    kind: str, where: str, seed: int
-) -> None:
-    case = make_case(kind, where, seed)
+@pytest.mark.parametrize("where", PLACES)
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_damaged_log_is_refused_or_cut_off_by_where_the_damage_lies(kind: str, where: str) -> None:
+    """Acknowledged groups are lost in one case only: the disk zeroed or cut the log's end after a sync."""
+    loses_groups = where == "last" and kind in ("cut", "torn", "zeroed")
+    for seed in range(SEEDS_EACH):
+        print("seed", seed)
+        case = make_case(kind, where, seed)
+        assert (case.lost_groups > 0) == loses_groups
+        assert_refused_or_recovered(case)
+
+
+def assert_refused_or_recovered(case: Case) -> None:
     before = case.image()
     if case.refused:
         with pytest.raises(DamagedLog) as raised:
@@ -42,15 +46,6 @@ def test_a_damaged_log_is_refused_or_cut_off_by_where_the_damage_lies(
     assert again.entries == [*recovered.entries, more], "a log must go on behind a tail that was cut off"
     assert again.truncated_bytes == 0
     storage.close()
-
-
-def test_acknowledged_groups_are_lost_in_the_stated_case_only() -> None:
-    """The log's end, synced and then zeroed or cut by the disk. In all other cases what must come back is all
-    that was acknowledged, which the test above holds."""
-    cases: Counter[str] = Counter()
-    for kind, where, seed in CASES:
-        cases[f"{where}/{kind}"] += make_case(kind, where, seed).lost_groups > 0
-    assert +cases == {f"last/{kind}": SEEDS_EACH for kind in ("cut", "torn", "zeroed")}
 
 
 def test_a_torn_tail_says_what_was_cut_off(caplog: pytest.LogCaptureFixture) -> None:
