@@ -106,12 +106,14 @@ def test_the_hint_to_a_run_without_a_trace_names_the_broken_rule(
 
 def test_a_shrunk_run_is_reported_by_its_own_violation_and_its_whole_path(tmp_path: Path) -> None:
     folder = tmp_path / "with [b] in it"
-    seed = recorded()["electStale"].seed
+    rule = "forgetVote"  # It shows early in a run, so shrinking is quick.
+    before_shrinking = recorded()[rule]
 
-    result = call("--replay", seed, "--break-rule", "electStale", "--out", folder)
+    result = call("--replay", before_shrinking.seed, "--break-rule", rule, "--out", folder)
 
     assert result.exit_code == 1
     written = msgspec.json.decode((folder / CASE_FILE).read_bytes())
+    assert written["violation"] != before_shrinking.violation
     assert written["violation"] in result.output
     for name in ("trace.txt", "diagram.html", CASE_FILE):
         assert str(folder / name) in result.output

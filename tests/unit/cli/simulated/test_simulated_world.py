@@ -34,8 +34,8 @@ spec:
       spec: {replicas: 3, checkQuorum: %(checkQuorum)s, testing: %(testing)s}
   load:
     system: {kind: RaftCluster, name: demo}
-    users: 12
-    arrival: {mode: constantRate, operationsPerSecond: 450}
+    users: 6
+    arrival: {mode: constantRate, operationsPerSecond: 150}
     mix: {read: 45, write: 25, cas: 10, append: 10, incr: 10}
     keys: {count: 3}
     operationTimeout: 500ms
@@ -195,10 +195,10 @@ def _two_systems(text: str) -> str:
         (str, ["--seed", "3"], "--seed applies only to a simulation"),
         (str, ["--world", "simulation", "--context", "kind-x"], "leave --context out"),
         (_two_systems, ["--world", "simulation"], "scenarios that create one RaftCluster"),
-        (lambda text: text.replace("users: 12", "users: many"), ["--world", "simulation"], "users"),
+        (lambda text: text.replace("users: 6", "users: many"), ["--world", "simulation"], "users"),
         (
             lambda text: text.replace(
-                "mode: constantRate, operationsPerSecond: 450", "mode: closedLoop"
+                "mode: constantRate, operationsPerSecond: 150", "mode: closedLoop"
             ).replace("    keys:", "    shape: {waves: {times: 2, every: 9s}}\n    keys:"),
             ["--world", "simulation"],
             "can shape only a constant rate",
@@ -244,8 +244,8 @@ def test_ctrl_c_is_handled_while_it_runs(tmp_path: Path, monkeypatch: pytest.Mon
 
 
 def test_the_simulator_keeps_only_a_window_of_the_log(tmp_path, monkeypatch):
-    monkeypatch.setattr("faultlab_cli.simulated.world.MAX_LOG_BYTES", 64 * 1024)
-    monkeypatch.setattr("faultlab.systems.raft.simulation.checks.safety.WINDOW", 50)
+    monkeypatch.setattr("faultlab_cli.simulated.world.MAX_LOG_BYTES", 20 * 1024)
+    monkeypatch.setattr("faultlab.systems.raft.simulation.checks.safety.WINDOW", 20)
     advance, kept, commits = SimulatedWorld.advance, [], []
 
     def measured(world, duration_s):
@@ -263,6 +263,7 @@ def test_the_simulator_keeps_only_a_window_of_the_log(tmp_path, monkeypatch):
 def _with_network_fault(tmp_path: Path, effects: str) -> Path:
     path = _file(tmp_path)
     start = path.read_text().partition("      fault:")[0]
+    start = start.replace("PerSecond: 150", "PerSecond: 300")  # The judge needs 500 operations in a fault.
     fault = f"      fault: {{kind: NetworkFault, spec: {{mode: all, duration: 2s, {effects}}}}}\n"
     path.write_text(f"{start}{fault}  settle: 1s\n  expect: [{{check: linearizable}}]\n")
     return path

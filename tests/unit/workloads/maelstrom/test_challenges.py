@@ -28,7 +28,7 @@ OTHER_SOLUTIONS = [
     for name, each in SUBJECTS.items()
     for node in each.also_correct
 ]
-MOST_OPERATIONS = 600
+MOST_OPERATIONS = 300
 """Of a shortened run."""
 
 

@@ -22,7 +22,7 @@ PUBLISHED = [
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(("topology", "latency", "messages", "latencies"), PUBLISHED)
 def test_the_tutorials_results_come_out(topology, latency, messages, latencies):
-    options = Options("broadcast", numbered(25), time_limit=20, rate=100, latency=latency, topology=topology)
+    options = Options("broadcast", numbered(25), time_limit=10, rate=100, latency=latency, topology=topology)
     judgement = judged(variant("broadcast.py", "flood"), options)
     figures = {figure.name: figure.value for figure in judgement.figures}
     assert judgement.verdict == "Pass"

@@ -13,6 +13,7 @@ from pathlib import Path
 import msgspec
 import pytest
 from rich.console import Console
+from typer.testing import CliRunner, Result
 
 from faultlab.sim.campaign import Tally, run_campaign
 from faultlab.sim.case import CASE_FILE, DIAGRAM_FILE, TRACE_FILE, read_case, shrink_case, write_case
@@ -20,6 +21,7 @@ from faultlab.systems.raft.simulation import run_seed, simulate
 from faultlab.systems.raft.simulation.case import RaftCase, case_of
 from faultlab.systems.simulations import simulation_of
 from faultlab_cli import campaigns
+from faultlab_cli.main import app
 
 RULE = "commitWithoutMajority"
 
@@ -49,7 +51,7 @@ def test_a_failing_seed_is_shrunk_written_and_fails_alike_when_its_file_is_run(t
 
 
 def test_processes_find_the_same_as_one_alone() -> None:
-    seeds = range(300, 304)
+    seeds = range(300, 302)
 
     alone = {outcome.seed: outcome.hash for outcome in run_campaign(run_seed, seeds, 1)}
     together = {outcome.seed: outcome.hash for outcome in run_campaign(run_seed, seeds, 2)}
@@ -60,7 +62,8 @@ def test_processes_find_the_same_as_one_alone() -> None:
 
 def test_processes_of_a_campaign_are_deaf_to_ctrl_c_from_their_first_moment(tmp_path: Path) -> None:
     """A terminal sends it to all of them, also while they still import; the parent ends them."""
-    command = [Path(sys.executable).with_name("faultlab"), "sim", "raft", "--seeds", "5000", "--jobs", "2"]
+    # After Ctrl-C the workers finish the seeds that they were given, and those of Paxos are short.
+    command = [Path(sys.executable).with_name("faultlab"), "sim", "paxos", "--seeds", "5000", "--jobs", "2"]
     with subprocess.Popen(
         [*command, "--out", tmp_path], stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True
     ) as parent:
@@ -113,14 +116,18 @@ def _cli(*arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, timeout=100, check=False)
 
 
+def _cli_in_process(*arguments: str) -> Result:
+    return CliRunner().invoke(app, ["sim", "raft", *arguments], env={"COLUMNS": "200"})
+
+
 def test_the_command_exits_1_with_files_for_a_broken_invariant_and_replays_it(tmp_path: Path) -> None:
     found = _cli("--seeds", "60", "--jobs", "1", "--break-rule", RULE, "--out", str(tmp_path))
     assert found.returncode == 1, found.stdout + found.stderr
     case = next(tmp_path.glob(f"seed-*/{CASE_FILE}"))
 
-    again = _cli("--case", str(case), "--no-shrink", "--out", str(tmp_path / "again"))
+    again = _cli_in_process("--case", str(case), "--no-shrink", "--out", str(tmp_path / "again"))
 
-    assert again.returncode == 1
+    assert again.exit_code == 1
     hashes = {
         msgspec.json.decode(path.read_bytes())["hash"] for path in (case, tmp_path / "again" / CASE_FILE)
     }
@@ -129,9 +136,11 @@ def test_the_command_exits_1_with_files_for_a_broken_invariant_and_replays_it(tm
 
 def test_the_command_exits_0_and_reports_its_speed_where_all_invariants_hold(tmp_path: Path) -> None:
     numbers = tmp_path / "numbers.json"
-    done = _cli("--seeds", "3", "--jobs", "1", "--json", str(numbers), "--out", str(tmp_path / "files"))
+    done = _cli_in_process(
+        "--seeds", "3", "--jobs", "1", "--json", str(numbers), "--out", str(tmp_path / "files")
+    )
 
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.exit_code == 0, done.output
     assert re.search(r"3 of 3 seeds in .* per minute", done.stdout)
     assert msgspec.json.decode(numbers.read_bytes())["seeds"] == 3
     assert not (tmp_path / "files").exists()

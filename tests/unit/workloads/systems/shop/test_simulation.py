@@ -22,10 +22,19 @@ BROKEN = {
     "skipUnfinished": (CHOREOGRAPHY | {"messages": "log", "concurrency": 16}, ATOMICITY),
     "mailOnReplay": (CHOREOGRAPHY | {"readModel": True, "messages": "log"}, ("mailsOnce",)),
 }
+FIRST_SEED = {
+    "forgetDecision": 7,
+    "abortInDoubt": 26,
+    "forgetSagas": 3,
+    "forgetCancel": 6,
+    "skipUnfinished": 3,
+    "mailOnReplay": 3,
+}
+"""Where the search begins, to save time: the seeds before these find nothing."""
 
 
-def breaks(promises, rule, settings):
-    violations = (ShopCase.of(seed, rule, settings).run().violation for seed in range(1, 200))
+def breaks(promises, rule, settings, first_seed=1):
+    violations = (ShopCase.of(seed, rule, settings).run().violation for seed in range(first_seed, 200))
     return any((violation or "").startswith(promises) for violation in violations)
 
 
@@ -42,7 +51,7 @@ def test_a_seed_gives_the_same_run_every_time():
 @pytest.mark.parametrize("rule", [rule for rule in SIMULATION.rules if rule != "ackBeforeSync"])
 def test_each_rule_is_needed_for_a_promise(rule):
     settings, promises = BROKEN[rule]
-    assert breaks(promises, rule, settings)
+    assert breaks(promises, rule, settings, FIRST_SEED.get(rule, 1))
 
 
 def test_a_decision_must_be_on_disk_before_it_is_sent():
@@ -77,4 +86,4 @@ def test_each_unsafe_setting_does_its_damage(unsafe, promises):
 
 def test_a_reader_that_trusts_its_offset_loses_orders_that_the_broker_did_not(monkeypatch):
     monkeypatch.setattr(LogPosition, "locate", lambda self, fetch: fetch._replace(offset=self.read.offset))
-    assert breaks(ATOMICITY, None, CHOREOGRAPHY | {"messages": "log"})
+    assert breaks(ATOMICITY, None, CHOREOGRAPHY | {"messages": "log"}, first_seed=7)

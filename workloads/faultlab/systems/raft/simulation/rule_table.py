@@ -7,6 +7,7 @@ faultlab.systems.raft.simulation.rule_table` finds new ones, and reports which r
 
 import sys
 from collections.abc import Mapping
+from functools import lru_cache
 from importlib.resources import files
 from pathlib import Path
 from types import MappingProxyType
@@ -173,9 +174,15 @@ def shows(rule: Rule, seed: int) -> Found | None:
     if without.violation is None:
         return None
     invariant = without.violation.partition(":")[0]
-    if invariant not in EXPECTED[rule] or not simulate(seed).ok:
+    if invariant not in EXPECTED[rule] or not _passes_with_all_rules(seed):
         return None
     return Found(seed, invariant, without.violation)
+
+
+@lru_cache(maxsize=64)
+def _passes_with_all_rules(seed: int) -> bool:
+    """Cached, because several rules share a seed."""
+    return simulate(seed).ok
 
 
 def find(rule: Rule, first: int = 1, seeds: int = MAX_SEEDS) -> Found | None:

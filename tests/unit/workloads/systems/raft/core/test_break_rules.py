@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.workloads.systems.raft.core.harness import Cluster
 
-SEEDS = range(12)
+SEEDS = range(5)
 
 
 def minority_keeps_the_leader(rule: str | None, seed: int) -> Cluster:

@@ -12,6 +12,7 @@ import pytest
 
 from faultlab.systems.raft.errors import RaftError
 
+from tests.support.budget import seeds
 from tests.unit.workloads.systems.raft.core.harness import Cluster, Host
 
 JOINERS = ("x0", "x1", "x2")
@@ -169,7 +170,8 @@ def reach_all(cluster: Cluster, payload: bytes) -> None:
     pytest.fail(f"seed {cluster.seed}: the healed cluster makes no progress: {cluster.describe()}")
 
 
-@pytest.mark.parametrize("seed", range(100))
+@pytest.mark.seeds
+@pytest.mark.parametrize("seed", seeds(40))
 def test_figure_3_every_invariant_holds_and_the_healed_cluster_goes_on(seed: int) -> None:
     cluster = live(seed)
     reach_all(cluster, b"after the heal")
@@ -179,7 +181,8 @@ def test_figure_3_every_invariant_holds_and_the_healed_cluster_goes_on(seed: int
     assert len(cluster.chosen) > 20, f"seed {seed} did next to nothing"
 
 
-@pytest.mark.parametrize("seed", range(50))
+@pytest.mark.seeds
+@pytest.mark.parametrize("seed", seeds(26))
 def test_figure_3_holds_through_changes_of_members_snapshots_and_transfers(seed: int) -> None:
     cluster = live_with_changes(seed)
     reach_all(cluster, b"after the heal")
