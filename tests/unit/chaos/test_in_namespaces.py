@@ -1,4 +1,4 @@
-"""Runs the inside_*.py files once in a network, mount and PID namespace of its own, and reports each test.
+"""Runs the inside_*.py files once, in network, mount and PID namespaces of their own, and reports each test.
 
 A fault never leaves that network, and everything in it (agents, pods, rules) ends with its first process.
 Ordinary users get a user namespace as well; where the kernel forbids that, the tests are skipped and say so.
@@ -8,6 +8,7 @@ import os
 import re
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -17,6 +18,9 @@ from tests.support import ROOT
 
 HERE = Path(__file__).parent
 INSIDE = sorted(HERE.glob("inside_*.py"))
+MOSTLY_WAITING = HERE / "inside_namespaces.py"
+SIDE_BY_SIDE = [[MOSTLY_WAITING], [file for file in INSIDE if file != MOSTLY_WAITING]]
+"""The tests that wait for leases do so while the others work."""
 NAMES = re.findall(r"^async def (test_\w+)", "".join(map(Path.read_text, INSIDE)), re.MULTILINE)
 UNSHARE = ["unshare", *([] if os.geteuid() == 0 else ["-Ur"]), "-nmpf", "--mount-proc", "--kill-child"]
 DEADLINE_S = 400
@@ -28,30 +32,33 @@ def outcomes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[str]]:
     tried = subprocess.run([*UNSHARE, "true"], capture_output=True, text=True, check=False)
     if tried.returncode != 0:
         pytest.skip(f"no namespaces on this machine ({tried.stderr.strip()}): see `faultlab doctor`")
-    folder = tmp_path_factory.mktemp("inside")
+    folders = [tmp_path_factory.mktemp("inside") for _ in SIDE_BY_SIDE]
+    with ThreadPoolExecutor(len(folders)) as threads:
+        reports = list(threads.map(_run_inside, SIDE_BY_SIDE, folders))
+    complaints: dict[str, list[str]] = {}
+    for report in reports:
+        for case in ElementTree.parse(report).iter("testcase"):
+            texts = [
+                child.text or child.get("message", "") for child in case if child.tag in ("failure", "error")
+            ]
+            complaints.setdefault(case.attrib["name"].partition("[")[0], []).append("\n".join(texts))
+    return complaints
+
+
+def _run_inside(files: list[Path], folder: Path) -> Path:
+    """Runs the tests of these files in new namespaces, and returns their JUnit report."""
     report = folder / "report.xml"
-    command = [
-        *UNSHARE,
-        sys.executable,
-        "-m",
-        "pytest",
-        "-q",
-        "--override-ini=addopts=",
-        "-p",
-        "no:cacheprovider",
-    ]
+    command = [*UNSHARE, sys.executable, "-m", "pytest", "-q", "--override-ini=addopts="]
+    command += ["-p", "no:cacheprovider", "-p", "asyncio", "-p", "timeout"]
     # Inside an ordinary user is called root, whose default folder belongs to the real one.
     command += [f"--confcutdir={HERE}", f"--basetemp={folder / 'temporary'}", "--import-mode=importlib"]
-    command += [f"--junitxml={report}", *map(str, INSIDE)]
-    run = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False, timeout=DEADLINE_S)
+    command += [f"--junitxml={report}", *map(str, files)]
+    environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    run = subprocess.run(
+        command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False, timeout=DEADLINE_S
+    )
     assert report.exists(), run.stdout + run.stderr
-    complaints: dict[str, list[str]] = {}
-    for case in ElementTree.parse(report).iter("testcase"):
-        texts = [
-            child.text or child.get("message", "") for child in case if child.tag in ("failure", "error")
-        ]
-        complaints.setdefault(case.attrib["name"].partition("[")[0], []).append("\n".join(texts))
-    return complaints
+    return report
 
 
 @pytest.mark.timeout(DEADLINE_S + 10)

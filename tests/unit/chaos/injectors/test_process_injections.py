@@ -21,6 +21,8 @@ from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import started_ticks, threads_of
 
+from tests.support.concurrently import concurrently
+
 POD = PodRef("lab", "demo-0", "embedded://demo-0")
 LEASE_MS, RENEWAL_S = 3000, 1.6
 """Two waits for a renewal outlast the lease, and one leaves room for a stall of the machine."""
@@ -61,14 +63,22 @@ class Pods:
         }
 
 
+@contextmanager
+def own_pods() -> Iterator[Pods]:
+    made = Pods()
+    try:
+        yield made
+    finally:
+        if made.process is not None:
+            for process in threads_of(made.process.pid):
+                with_suppress_kill(process)
+            made.process.wait()
+
+
 @pytest.fixture
 def pods() -> Iterator[Pods]:
-    made = Pods()
-    yield made
-    if made.process is not None:
-        for process in threads_of(made.process.pid):
-            with_suppress_kill(process)
-        made.process.wait()
+    with own_pods() as made:
+        yield made
 
 
 def with_suppress_kill(process: int) -> None:
@@ -173,14 +183,15 @@ def test_a_container_is_killed_and_its_successor_is_not(pods: Pods) -> None:
         assert state_of(second) not in ("", "Z")
 
 
-@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
-def test_whoever_started_a_killed_container_learns_of_its_end_when_it_may_start_the_next(
-    pods: Pods, number: int
-) -> None:
-    killed = pods.start(TREE)
+def test_whoever_started_a_killed_container_learns_of_its_end_when_it_may_start_the_next() -> None:
+    concurrently(_end_stays_unseen_while_it_is_renewed, [signal.SIGKILL, signal.SIGTERM])
+
+
+def _end_stays_unseen_while_it_is_renewed(number: int) -> None:
     kill = ProcessInjection("f", LEASE_MS, killed=(POD,), signal=number, unseen=True)
-    until(lambda: len(threads_of(killed)) == 6, "started its threads and its child")
-    with injector(pods) as agent:
+    with own_pods() as pods, injector(pods) as agent:
+        killed = pods.start(TREE)
+        until(lambda: len(threads_of(killed)) == 6, "started its threads and its child")
         agent.tidy()
         assert one(agent.apply("lab", [kill])).applied
         assert pods.process is not None

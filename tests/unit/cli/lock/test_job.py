@@ -7,6 +7,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from multiprocessing import Pipe
 from pathlib import Path
 
@@ -17,6 +18,7 @@ from faultlab.locks.servers import Servers
 from faultlab_cli.lock import supervisor
 from faultlab_cli.lock.supervisor import Abort, JobResult, Renewed, Signalled, supervise
 
+from tests.support.concurrently import concurrently
 from tests.unit.workloads.locks.servers import free_port, redis
 
 FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
@@ -35,10 +37,12 @@ def ask(port: int, *command: str) -> object:
 
 
 @contextmanager
-def job(port: int, script: str, lease: str = "3s") -> Iterator[tuple[psutil.Popen, psutil.Process]]:
+def job(
+    port: int, script: str, lease: str = "3s", name: str = "job"
+) -> Iterator[tuple[psutil.Popen, psutil.Process]]:
     """`faultlab lock`, and the worker whose pid the script prints."""
-    ask(port, "DEL", "job")
-    command = [FAULTLAB, "lock", "-b", f"redis://127.0.0.1:{port}", "--lease", lease, "job", "--"]
+    ask(port, "DEL", name)
+    command = [FAULTLAB, "lock", "-b", f"redis://127.0.0.1:{port}", "--lease", lease, name, "--"]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     with psutil.Popen([*command, "sh", "-c", script], bufsize=0, start_new_session=True, **pipes) as lock:
         worker = psutil.Process(int(lock.stdout.readline()))
@@ -83,13 +87,17 @@ def test_a_daemon_keeps_the_lock_and_the_exit_code_is_the_commands(port: int) ->
         assert lock.wait(30) == 3
 
 
-@pytest.mark.parametrize("mishap", ["lock lost", "group killed", "paused", "supervisor killed"])
-def test_a_detached_worker_that_ignores_sigterm_is_killed(port: int, mishap: str) -> None:
-    with job(port, f"setsid sh -c '{STUBBORN}'; echo never") as (lock, worker):
+def test_a_detached_worker_that_ignores_sigterm_is_killed(port: int) -> None:
+    mishaps = ["lock lost", "group killed", "paused", "supervisor killed"]
+    concurrently(partial(_worker_is_killed_after, port), mishaps)
+
+
+def _worker_is_killed_after(port: int, mishap: str) -> None:
+    with job(port, f"setsid sh -c '{STUBBORN}'; echo never", name=mishap) as (lock, worker):
         (helper,) = lock.children()
         eventually(lambda: os.getsid(helper.pid) == helper.pid)
         {
-            "lock lost": lambda: ask(port, "DEL", "job"),
+            "lock lost": lambda: ask(port, "DEL", mishap),
             "group killed": lambda: os.killpg(lock.pid, signal.SIGKILL),
             "paused": lock.suspend,
             "supervisor killed": helper.kill,

@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -20,6 +21,7 @@ from faultlab.locks.etcd_client import EtcdClient
 from faultlab.locks.lease_renewal import KeptHold
 from faultlab.locks.servers import Servers
 
+from tests.support.concurrently import concurrently
 from tests.unit.workloads.locks.servers import Relay, etcd, free_port, redis, store
 
 LEASE_S = 60.0
@@ -47,20 +49,21 @@ def urls(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, str]]:
         }
 
 
+BACKENDS = ["redlock", "etcd", "raft", "redis-py"]  # One Redis is a Redlock of one server.
+
+
 class Pair(NamedTuple):
     """Two clients of one backend."""
 
     one: Locker
     other: Locker
-    lease_s: float
 
 
-@pytest.fixture(params=["redlock", "etcd", "raft", "redis-py"])  # one Redis is a Redlock of one server
+@pytest.fixture(params=BACKENDS)
 def two(request: pytest.FixtureRequest, urls: dict[str, str]) -> Iterator[Pair]:
-    # A renewal may be a second late. etcd's leases are whole seconds.
-    url, lease_s = urls[request.param], 2.0 if request.param == "etcd" else 1.6
+    url = urls[request.param]
     with locker(url, LEASE_S, TIMEOUT_S) as one, locker(url, LEASE_S, TIMEOUT_S) as other:
-        yield Pair(one, other, lease_s)
+        yield Pair(one, other)
 
 
 class Trio(NamedTuple):
@@ -79,7 +82,7 @@ class Trio(NamedTuple):
 
 
 def test_one_holds_it_at_a_time_and_the_next_gets_it_when_it_is_released(two: Pair) -> None:
-    one, other, _ = two
+    one, other = two
     first = one.acquire("shared", LEASE_S, None)
     with pytest.raises(Busy):
         other.acquire("shared", LEASE_S, 0.1)
@@ -91,20 +94,26 @@ def test_one_holds_it_at_a_time_and_the_next_gets_it_when_it_is_released(two: Pa
     other.release(second)
 
 
-def test_a_lock_outlives_its_lease_only_while_it_is_extended(two: Pair) -> None:
-    one, other, lease_s = two
-    hold = one.acquire("leased", lease_s, None)
-    lost: list[str] = []
-    with KeptHold(one, hold, lease_s, lost.append) as kept:
-        with pytest.raises(Busy):
-            other.acquire("leased", lease_s, lease_s * 1.2)
-        assert kept.hold.valid_until > hold.valid_until
-    assert lost == []
-    later = other.acquire("leased", LEASE_S, lease_s * 3)
-    assert time.monotonic() >= kept.hold.valid_until - 0.05
-    with pytest.raises(Lost):
-        one.extend(kept.hold, lease_s)
-    other.release(later)
+def test_a_lock_outlives_its_lease_only_while_it_is_extended(urls: dict[str, str]) -> None:
+    concurrently(partial(_outlives_its_lease_while_extended, urls), BACKENDS)
+
+
+def _outlives_its_lease_while_extended(urls: dict[str, str], backend: str) -> None:
+    # A renewal may be a second late. etcd's leases are whole seconds.
+    url, lease_s = urls[backend], 2.0 if backend == "etcd" else 1.6
+    with locker(url, LEASE_S, TIMEOUT_S) as one, locker(url, LEASE_S, TIMEOUT_S) as other:
+        hold = one.acquire("leased", lease_s, None)
+        lost: list[str] = []
+        with KeptHold(one, hold, lease_s, lost.append) as kept:
+            with pytest.raises(Busy):
+                other.acquire("leased", lease_s, lease_s * 1.2)
+            assert kept.hold.valid_until > hold.valid_until
+        assert lost == []
+        later = other.acquire("leased", LEASE_S, lease_s * 3)
+        assert time.monotonic() >= kept.hold.valid_until - 0.05
+        with pytest.raises(Lost):
+            one.extend(kept.hold, lease_s)
+        other.release(later)
 
 
 @pytest.fixture
@@ -183,9 +192,12 @@ def test_a_free_lock_of_etcd_is_had_at_once_though_the_last_holds_lease_is_over(
         one.release(one.acquire("idle", LEASE_S, 0.0))
 
 
-@pytest.mark.parametrize("lost", ["requests", "answers"])
-def test_a_member_of_etcd_that_says_nothing_is_left_for_another(lost: str, urls: dict[str, str]) -> None:
+def test_a_member_of_etcd_that_says_nothing_is_left_for_another(urls: dict[str, str]) -> None:
     """Whether or not what it was asked is done, no place in the queue is taken twice, and none left over."""
+    concurrently(partial(_silent_member_is_left, urls), ["requests", "answers"])
+
+
+def _silent_member_is_left(urls: dict[str, str], lost: str) -> None:
     port, name = urls["etcd"].rpartition(":")[2], f"silent-{lost}"
     lease_s = 2 * LONG_S  # A quarter must hold the wait for the silent member, up to a second, and a stall.
     with Relay(int(port)) as first, Relay(int(port)) as second, locker(urls["etcd"], LONG_S) as other:
