@@ -3,8 +3,6 @@
 import asyncio
 import json
 import os
-import subprocess
-import sys
 import time
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
@@ -30,6 +28,7 @@ from tests.unit.operator.http.test_locust_proxy import put_load
 from tests.unit.operator.judge.sample import sample
 from tests.unit.workloads.load.fake_member import serving as serving_member
 from tests.unit.workloads.load.fake_member import store as answers
+from tests.unit.workloads.load.program import LOAD
 
 pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
 
@@ -54,15 +53,9 @@ def locust(tmp_path: Path) -> Iterator[None]:
         }  # fmt: skip
         file = tmp_path / "config.json"
         file.write_text(json.dumps(config))
-        process = subprocess.Popen(
-            [
-                sys.executable, "-c", "from faultlab.load.main import main; main()", "--config", str(file),
-                "--listen", POD_ADDRESS, "--port", str(LOCUST_PORT),
-            ],
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-            env=os.environ | {"NO_PROXY": "*"},
-        )  # fmt: skip
+        with (tmp_path / "load.log").open("wb") as log:
+            arguments = ["--config", str(file), "--listen", POD_ADDRESS, "--port", str(LOCUST_PORT)]
+            process = LOAD.start(arguments, log, log, env=os.environ | {"NO_PROXY": "*"})
         yield
         process.terminate()
         process.wait(15)

@@ -8,9 +8,9 @@ import pytest
 
 from faultlab.contract.spreadsheets import without_formulas
 
+from tests.unit.workloads.load.program import fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config
-from tests.unit.workloads.load.test_locust_process import _get, _running, _wait_until
 
 
 def _rows(table: bytes) -> list[list[str]]:
@@ -49,8 +49,8 @@ def test_every_table_on_the_page_of_a_load_is_escaped(tmp_path: Path, unused_tcp
     """
     with (
         serving() as service,
-        _running(_config(tmp_path, service.server_port, code), unused_tcp_port) as base,
+        running(_config(tmp_path, service.server_port, code), unused_tcp_port) as base,
     ):
-        _wait_until(base, lambda status: status["fail"] >= 8)
+        wait_until(base, lambda status: status["fail"] >= 8)
         for path in ("stats/requests/csv", "stats/failures/csv", "exceptions/csv"):
-            assert _rows(_get(f"{base}/{path}"))[1][1] == "'=1+1", path
+            assert _rows(fetch(f"{base}/{path}"))[1][1] == "'=1+1", path

@@ -5,13 +5,12 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import time
 import urllib.error
 import urllib.request
 from collections import Counter
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -22,11 +21,9 @@ from faultlab.checker import check
 from faultlab.contract.load import TOKEN_DIGEST
 from faultlab.history.reading import read_events
 
-from tests.unit.workloads.load.fake_member import FakeMember, serving, store
-
-LOAD = [sys.executable, "-c", "from faultlab.load.main import main; main()"]
-TIMEOUT_S = 90
-"""Only ends a failing test. On a busy machine each start of Locust can take 20 s."""
+from tests.support.concurrently import concurrently
+from tests.unit.workloads.load.fake_member import Answer, FakeMember, serving, store
+from tests.unit.workloads.load.program import COMMAND, LOAD, TIMEOUT_S, fetch, running, wait_until
 
 
 def _config(path: Path, fakes: list[FakeMember], **settings: Any) -> Path:
@@ -46,45 +43,19 @@ def _config(path: Path, fakes: list[FakeMember], **settings: Any) -> Path:
     return config
 
 
-@contextmanager
-def _running(config: Path, port: int) -> Iterator[str]:
-    log = (config.parent / "load.log").open("wb")
-    process = subprocess.Popen(
-        [*LOAD, "--config", str(config), "--listen", "127.0.0.1", "--port", str(port)],
-        stdout=log,
-        stderr=log,
-        env=os.environ | {"NO_PROXY": "127.0.0.1"},
-    )
-    (config.parent / "pid").write_text(str(process.pid))
-    try:
-        yield f"http://127.0.0.1:{port}"
-    finally:
-        process.terminate()
-        process.wait(TIMEOUT_S)
-        log.close()
+def _slow_store() -> Answer:
+    """A store that takes 10 ms to answer, so that a closed loop does not use up a core."""
+    answer = store()
 
+    def slowly(command: list[bytes]) -> bytes | None:
+        time.sleep(0.01)
+        return answer(command)
 
-def _get(url: str, method: str = "GET", data: bytes | None = None) -> bytes:
-    with urllib.request.urlopen(urllib.request.Request(url, data, method=method), timeout=30) as answer:
-        return bytes(answer.read())
-
-
-def _wait_until(base: str, holds: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
-    deadline = time.monotonic() + TIMEOUT_S
-    status: dict[str, Any] = {}
-    while time.monotonic() < deadline:
-        try:
-            status = json.loads(_get(f"{base}/faultlab/status"))
-            if holds(status):
-                return status
-        except OSError:
-            pass
-        time.sleep(0.05)
-    raise AssertionError(f"not in time: {status}")
+    return slowly
 
 
 def _wait_for(base: str, phase: str, at_least: int = 0) -> dict[str, Any]:
-    return _wait_until(base, lambda status: status["phase"] == phase and status["ok"] >= at_least)
+    return wait_until(base, lambda status: status["phase"] == phase and status["ok"] >= at_least)
 
 
 @pytest.mark.parametrize("workers", [1, 2])
@@ -95,16 +66,16 @@ def test_a_run_offers_its_rate_to_every_member_and_leaves_a_complete_history(
     with serving(answer) as first, serving(answer) as second:
         arrival = {"mode": "constantRate", "operationsPerSecond": 300}
         config = _config(tmp_path, [first, second], workers=workers, arrival=arrival)
-        with _running(config, unused_tcp_port) as base:
+        with running(config, unused_tcp_port) as base:
             _wait_for(base, "running", at_least=400)
             # A stall empties the window for a while.
-            status = _wait_until(base, lambda status: status["window"]["operationsPerSecond"] > 200)
+            status = wait_until(base, lambda status: status["window"]["operationsPerSecond"] > 200)
             assert status["window"]["operationsPerSecond"] < 400
-            assert b"Locust" in _get(base)
+            assert b"Locust" in fetch(base)
             _look_at_the_tab(base)
-            _get(f"{base}/faultlab/finish", "POST")
+            fetch(f"{base}/faultlab/finish", "POST")
             status = _wait_for(base, "finished")
-            history = [json.loads(line) for line in _get(f"{base}/faultlab/history").splitlines()]
+            history = [json.loads(line) for line in fetch(f"{base}/faultlab/history").splitlines()]
             # The load also writes down that a busy machine held it up.
             events = [e for e in history if e["process"] != "nemesis" or e["value"]["by"] != "machine"]
             stats = _counted_by_locust(base, sum(event["type"] == "invoke" for event in events) - 40)
@@ -134,44 +105,31 @@ def test_a_load_moves_to_a_members_new_address_only_with_the_token(
         urllib.request.urlopen(urllib.request.Request(f"{base}/faultlab/addresses", body, headers)).close()
 
     monkeypatch.setenv(TOKEN_DIGEST, hashlib.sha256(b"right").hexdigest())
-    answer = store()
+    answer = _slow_store()
     with serving(answer) as old, serving(answer, "127.0.0.2", old.port) as new:
         config = _config(tmp_path, [old], workers=workers, sessions=False, retries=False)
-        with _running(config, unused_tcp_port) as base:
+        with running(config, unused_tcp_port) as base:
             assert _wait_for(base, "running", at_least=20)["addresses"] == {"m-0": "127.0.0.1"}
             for refusal, *request in (("403", "127.0.0.2", "wrong"), ("400", "a-name")):
                 with pytest.raises(urllib.error.HTTPError, match=refusal):
                     relocate(*request)
             relocate("127.0.0.2")
             old.answer = lambda _: None
-            _wait_until(base, lambda _: len(new.commands) > 100)
+            wait_until(base, lambda _: len(new.commands) > 100)
             relocate(None)
             new.answer = lambda _: None
-            _wait_until(base, lambda _: b"is gone, and no other" in _get(f"{base}/faultlab/history"))
+            wait_until(base, lambda _: b"is gone, and no other" in fetch(f"{base}/faultlab/history"))
             old.answer, before = answer, len(old.commands)
             relocate("127.0.0.1", pod="successor")
-            _wait_until(base, lambda _: len(old.commands) > before + 20)
-            _wait_until(base, lambda _: b'"member":"successor"' in _get(f"{base}/faultlab/history"))
-
-
-def test_two_loads_with_workers_share_a_machine(
-    tmp_path: Path, unused_tcp_port_factory: Callable[[], int]
-) -> None:
-    with serving(store()) as member, ExitStack() as stack:
-        bases = []
-        for name in ("one", "other"):
-            (tmp_path / name).mkdir()
-            config = _config(tmp_path / name, [member], workers=2)
-            bases.append(stack.enter_context(_running(config, unused_tcp_port_factory())))
-        for base in bases:
-            _wait_for(base, "running", at_least=20)
+            wait_until(base, lambda _: len(old.commands) > before + 20)
+            wait_until(base, lambda _: b'"member":"successor"' in fetch(f"{base}/faultlab/history"))
 
 
 def _counted_by_locust(base: str, more_than: int) -> dict[str, Any]:
     """Its statistics, once they have so many operations: workers tell of theirs in turns."""
     deadline = time.monotonic() + TIMEOUT_S
     while True:
-        stats: dict[str, Any] = json.loads(_get(f"{base}/stats/requests"))["stats"][-1]
+        stats: dict[str, Any] = json.loads(fetch(f"{base}/stats/requests"))["stats"][-1]
         if stats["num_requests"] > more_than:
             return stats
         assert time.monotonic() < deadline, stats
@@ -183,7 +141,7 @@ def _look_at_the_tab(base: str) -> None:
     deadline, after, done = time.monotonic() + TIMEOUT_S, "", Counter[str]()
     while min(done["load m-0"], done["load m-1"]) < 100:
         assert time.monotonic() < deadline, done
-        news = json.loads(_get(f"{base}/faultlab/timeline?after={after}"))
+        news = json.loads(fetch(f"{base}/faultlab/timeline?after={after}"))
         assert news["whole"] == (not after)
         after = news["id"]
         for change in news["changes"]:
@@ -203,30 +161,30 @@ def test_whoever_changes_the_load_is_written_down_with_the_moment(
     with serving(store()) as member:
         arrival = {"mode": "constantRate", "operationsPerSecond": 200}
         config = _config(tmp_path, [member], arrival=arrival)
-        with _running(config, unused_tcp_port) as base:
+        with running(config, unused_tcp_port) as base:
             assert not _asked_for(_wait_for(base, "running", at_least=20)["changes"])
             load = int((tmp_path / "pid").read_text())
             os.kill(load, signal.SIGSTOP)
             time.sleep(1.5)
             os.kill(load, signal.SIGCONT)
-            _wait_until(base, lambda status: any(each["what"] == "heldUp" for each in status["changes"]))
-            _get(f"{base}/swarm", "POST", b"user_count=2&spawn_rate=100")
-            _wait_until(base, lambda status: status["users"] == 2)
-            _get(f"{base}/stats/reset", "POST")
-            _get(f"{base}/stop", "POST")
-            assert _wait_until(base, lambda status: status["users"] == 0)["phase"] == "stopped"
+            wait_until(base, lambda status: any(each["what"] == "heldUp" for each in status["changes"]))
+            fetch(f"{base}/swarm", "POST", b"user_count=2&spawn_rate=100")
+            wait_until(base, lambda status: status["users"] == 2)
+            fetch(f"{base}/stats/reset", "POST")
+            fetch(f"{base}/stop", "POST")
+            assert wait_until(base, lambda status: status["users"] == 0)["phase"] == "stopped"
             for wrong in (b"{", b'{"users": 0}', b'{"atMost": -1}', b'{"arrival": {"mode": "constantRate"}}'):
                 with pytest.raises(urllib.error.HTTPError, match="400"):
-                    _get(f"{base}/faultlab/offer", "POST", wrong)
+                    fetch(f"{base}/faultlab/offer", "POST", wrong)
             faster = {"users": 3, "arrival": {"mode": "constantRate", "operationsPerSecond": 400}}
-            _get(f"{base}/faultlab/offer", "POST", json.dumps(faster).encode())
-            _wait_until(base, lambda status: status["users"] == 3 and status["phase"] == "running")
-            _get(f"{base}/faultlab/offer", "POST", b'{"atMost": 100}')
-            status = _wait_until(base, lambda status: 80 < status["window"]["operationsPerSecond"] < 120)
+            fetch(f"{base}/faultlab/offer", "POST", json.dumps(faster).encode())
+            wait_until(base, lambda status: status["users"] == 3 and status["phase"] == "running")
+            fetch(f"{base}/faultlab/offer", "POST", b'{"atMost": 100}')
+            status = wait_until(base, lambda status: 80 < status["window"]["operationsPerSecond"] < 120)
             assert (status["usersWanted"], status["offeredPerSecond"]) == (3, 100)
-            _get(f"{base}/faultlab/finish", "POST")
+            fetch(f"{base}/faultlab/finish", "POST")
             changes = _wait_for(base, "finished")["changes"]
-            lines = _get(f"{base}/faultlab/history").splitlines()
+            lines = fetch(f"{base}/faultlab/history").splitlines()
     asked_for = _asked_for(changes)
     assert [(change["what"], change["by"]) for change in asked_for] == [
         ("users", "page"), ("statistics", "page"), ("stopped", "page"), ("rate", "spec"), ("started", "spec"),
@@ -241,49 +199,57 @@ def test_whoever_changes_the_load_is_written_down_with_the_moment(
     assert kinds["invoke"] == kinds["ok"] + kinds["fail"] + kinds["info"]
 
 
-@pytest.mark.parametrize("workers", [1, 2])
 def test_a_load_follows_its_shape_and_ends_by_itself(
-    tmp_path: Path, workers: int, unused_tcp_port: int
+    tmp_path: Path, unused_tcp_port_factory: Callable[[], int]
 ) -> None:
     shape = {"steps": [{"times": 1, "durationMs": 1500}, {"times": 4}]}
-    with serving(store()) as member:
-        arrival = {"mode": "constantRate", "operationsPerSecond": 50}
-        config = _config(
-            tmp_path, [member], workers=workers, arrival=arrival, shape=shape, stop={"afterMs": 4500}
-        )
-        with _running(config, unused_tcp_port) as base:
-            _wait_until(base, lambda status: status["offeredPerSecond"] == 200 and status["times"] == 4)
-            status = _wait_for(base, "finished")
-            with pytest.raises(urllib.error.HTTPError, match="409"):
-                _get(f"{base}/faultlab/offer", "POST", b'{"users": 9}')
-    assert status["ended"] == "after 4.5 s"
-    changes = [(change["what"], change["by"]) for change in _asked_for(status["changes"])]
-    assert changes == [("rate", "plan"), ("ended", "plan")]
-    assert 400 < status["ok"] < 900
+    arrival = {"mode": "constantRate", "operationsPerSecond": 50}
+
+    def check_load(workers: int) -> None:
+        base = bases[workers]
+        wait_until(base, lambda status: status["offeredPerSecond"] == 200 and status["times"] == 4)
+        status = _wait_for(base, "finished")
+        with pytest.raises(urllib.error.HTTPError, match="409"):
+            fetch(f"{base}/faultlab/offer", "POST", b'{"users": 9}')
+        assert status["ended"] == "after 4.5 s"
+        changes = [(change["what"], change["by"]) for change in _asked_for(status["changes"])]
+        assert changes == [("rate", "plan"), ("ended", "plan")]
+        assert 400 < status["ok"] < 900
+
+    with ExitStack() as stack:
+        bases = {}
+        for workers in (1, 2):
+            member = stack.enter_context(serving(store()))
+            (folder := tmp_path / f"workers-{workers}").mkdir()
+            config = _config(
+                folder, [member], workers=workers, arrival=arrival, shape=shape, stop={"afterMs": 4500}
+            )
+            bases[workers] = stack.enter_context(running(config, unused_tcp_port_factory()))
+        concurrently(check_load, bases)
 
 
 def test_users_follow_a_shape_that_waits_for_the_lab(tmp_path: Path, unused_tcp_port: int) -> None:
     shape = {"steps": [{"times": 0.5, "durationMs": 2500}, {"times": 2}]}
-    with serving(store()) as member:
+    with serving(_slow_store()) as member:
         config = _config(tmp_path, [member], shape=shape, heldBack=True, stop={"afterMs": 7000})
-        with _running(config, unused_tcp_port) as base:
+        with running(config, unused_tcp_port) as base:
             assert _wait_for(base, "running", at_least=50)["times"] == 1
-            _get(f"{base}/faultlab/offer", "POST", b'{"begin": true}')
-            _wait_until(base, lambda status: status["users"] == 3)
-            _wait_until(base, lambda status: status["users"] == 12)
+            fetch(f"{base}/faultlab/offer", "POST", b'{"begin": true}')
+            wait_until(base, lambda status: status["users"] == 3)
+            wait_until(base, lambda status: status["users"] == 12)
             # Faults may stand: it stops, and the lab has it finished when they do not any more.
             assert _wait_for(base, "finishing")["ended"] == "after 7 s"
             time.sleep(0.5)
             assert _wait_for(base, "finishing")["ok"]
-            _get(f"{base}/faultlab/finish", "POST")
+            fetch(f"{base}/faultlab/finish", "POST")
             _wait_for(base, "finished")
 
 
 def test_headless_runs_for_its_time_and_ends_by_itself(tmp_path: Path) -> None:
-    with serving(store()) as member:
+    with serving(_slow_store()) as member:
         config = _config(tmp_path, [member])
         ended = subprocess.run(
-            [*LOAD, "--config", str(config), "--headless", "--run-time", "3s"],
+            [*COMMAND, "--config", str(config), "--headless", "--run-time", "2s"],
             capture_output=True,
             timeout=TIMEOUT_S,
             check=False,
@@ -294,10 +260,9 @@ def test_headless_runs_for_its_time_and_ends_by_itself(tmp_path: Path) -> None:
 
 def test_a_load_whose_members_are_something_else_ends_at_once_with_the_reason(tmp_path: Path) -> None:
     with serving(lambda _: b"HTTP/1.1 400 Bad Request\r\n\r\n") as member:
-        command = [*LOAD, "--config", str(_config(tmp_path, [member], speaks="redis")), "--headless"]
-        ended = subprocess.run(command, capture_output=True, timeout=TIMEOUT_S, check=False)
+        ended = LOAD.run(["--config", _config(tmp_path, [member], speaks="redis"), "--headless"])
     assert ended.returncode == 1
-    assert b"the load ends: m-0 (127.0.0.1" in ended.stderr
+    assert "the load ends: m-0 (127.0.0.1" in ended.stderr, ended.stderr
 
 
 @pytest.mark.parametrize(
@@ -322,25 +287,30 @@ def test_a_bad_configuration_is_refused_with_a_hint(
     tmp_path: Path, settings: dict[str, Any], hint: str
 ) -> None:
     config = _config(tmp_path, [FakeMember(store())], **settings)
-    ended = subprocess.run(
-        [*LOAD, "--config", str(config)], capture_output=True, timeout=TIMEOUT_S, check=False
-    )
+    ended = LOAD.run(["--config", config])
     assert ended.returncode == 2
-    assert hint in ended.stderr.decode()
+    assert hint in ended.stderr
 
 
-def test_a_killed_worker_fails_the_load_and_the_history_is_still_served(
-    tmp_path: Path, unused_tcp_port: int
+def test_two_loads_with_workers_share_a_machine_and_a_killed_worker_fails_its_own(
+    tmp_path: Path, unused_tcp_port_factory: Callable[[], int]
 ) -> None:
     arrival = {"mode": "constantRate", "operationsPerSecond": 100}
-    with (
-        serving(store()) as member,
-        _running(_config(tmp_path, [member], workers=2, arrival=arrival), unused_tcp_port) as base,
-    ):
-        _wait_for(base, "running", at_least=20)
-        workers = psutil.Process(int((tmp_path / "pid").read_text())).children()
+    with serving(store()) as member, ExitStack() as stack:
+        bases = []
+        for name in ("other", "one"):
+            (tmp_path / name).mkdir()
+            config = _config(tmp_path / name, [member], workers=2, arrival=arrival)
+            bases.append(stack.enter_context(running(config, unused_tcp_port_factory())))
+        for base in bases:
+            _wait_for(base, "running", at_least=20)
+
+        other, base = bases
+        workers = psutil.Process(int((tmp_path / "one" / "pid").read_text())).children()
         part = next(Path(file.path) for file in workers[0].open_files() if file.path.endswith(".ndjson"))
         workers[0].kill()
         assert f"(process {workers[0].pid}) died" in _wait_for(base, "failed")["message"]
+        # The history is still served, though the worker was killed in the middle of a line.
         part.write_bytes(part.read_bytes() + b'{"process":1,"ty')
-        assert len([json.loads(line) for line in _get(f"{base}/faultlab/history").splitlines()]) >= 40
+        assert len([json.loads(line) for line in fetch(f"{base}/faultlab/history").splitlines()]) >= 40
+        _wait_for(other, "running")

@@ -53,7 +53,10 @@ def test_all_operations_on_a_real_redis_have_an_order(tmp_path: Path) -> None:
 def test_clients_send_to_whom_their_home_takes_for_the_primary(tmp_path: Path) -> None:
     """Also where there are two of them, as while a cut lasts; and the history names whom they sent to."""
     (tmp_path / "b").mkdir()
-    with redis(tmp_path) as first, redis(tmp_path / "b", "--replicaof", "127.0.0.1", str(first)) as second:
+    with (
+        redis(tmp_path, "--repl-diskless-sync-delay", "0") as first,
+        redis(tmp_path / "b", "--replicaof", "127.0.0.1", str(first)) as second,
+    ):
         _until(lambda: b"connected" in _ask(second, "ROLE"))  # type: ignore[operator]
         # ROLE names the address, the load knows the name.
         load = Load(tmp_path, members(first, second, host="localhost"), speaks="redis", mix=WRITES)

@@ -7,9 +7,9 @@ import pytest
 
 from faultlab.contract.users import UsersReport
 
+from tests.unit.workloads.load.program import fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
-from tests.unit.workloads.load.test_locust_process import _get, _running, _wait_until
 
 AUDITS = """
     import gevent
@@ -89,10 +89,10 @@ WORKERS = [1, pytest.param(2, marks=pytest.mark.soak)]
 def _report(path: Path, code: str, workers: int, port: int) -> UsersReport:
     with serving() as service:
         own = {"settings": {"exclude-tags": "slow"}}
-        with _running(_config(path, service.server_port, code, own, workers=workers), port) as base:
-            _wait_until(base, lambda status: status["users"] == 4 and len(service.paths) >= 4)
+        with running(_config(path, service.server_port, code, own, workers=workers), port) as base:
+            wait_until(base, lambda status: status["users"] == 4 and len(service.paths) >= 4)
             _requests(base)
-            last = msgspec.json.decode(_get(f"{base}/faultlab/history").splitlines()[-1])
+            last = msgspec.json.decode(fetch(f"{base}/faultlab/history").splitlines()[-1])
     return msgspec.convert(last["value"], UsersReport)
 
 

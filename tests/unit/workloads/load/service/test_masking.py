@@ -5,7 +5,6 @@ import html
 import json
 import os
 import re
-import subprocess
 from pathlib import Path
 from urllib.parse import quote, quote_plus
 
@@ -26,9 +25,9 @@ from faultlab.masking import PLACEHOLDER, Finder, Masker, is_secret_name, mask_t
 
 from tests.support import ROOT
 from tests.support.markers import markers_in
+from tests.unit.workloads.load.program import LOAD, fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _at_least, _config
-from tests.unit.workloads.load.test_locust_process import LOAD, _get, _running, _wait_until
 
 SECRET_NAMES = """
     PASSWORD DB_PASSWORD PGPASSWORD MYSQL_PWD api-token apiKey X-Api-Key STRIPE_KEY SECRET_KEY_BASE
@@ -207,13 +206,13 @@ def test_no_secret_leaves_the_load(
     }
     with serving() as service:
         config = _config(tmp_path, service.server_port, CARELESS, own, workers=workers)
-        with _running(config, unused_tcp_port) as base:
-            _wait_until(base, _at_least(8))
-            _wait_until(base, lambda _: b"rejected" in _get(f"{base}/faultlab/history"))
-            _wait_until(base, lambda _: b"xxx" in _get(f"{base}/stats/failures/csv"))
-            _get(f"{base}/faultlab/finish", "POST")
-            status = _wait_until(base, lambda status: status["phase"] == "finished")
-            outputs = {route: _get(base + route) for route in ROUTES.split()}
+        with running(config, unused_tcp_port, new_interpreter=True) as base:
+            wait_until(base, _at_least(8))
+            wait_until(base, lambda _: b"rejected" in fetch(f"{base}/faultlab/history"))
+            wait_until(base, lambda _: b"xxx" in fetch(f"{base}/stats/failures/csv"))
+            fetch(f"{base}/faultlab/finish", "POST")
+            status = wait_until(base, lambda status: status["phase"] == "finished")
+            outputs = {route: fetch(base + route) for route in ROUTES.split()}
     outputs["log"] = (tmp_path / "load.log").read_bytes()
     assert markers_in(" ".join(set(service.paths))) == {"Mk7Token", "Mk7Tenant", "Mk7Query", "Mk7Conf"}
     assert {name: found for name, output in outputs.items() if (found := markers_in(output))} == {}
@@ -226,7 +225,7 @@ def test_no_secret_leaves_the_load(
 
 def test_a_load_with_a_placeholder_does_not_start(tmp_path: Path) -> None:
     config = _config(tmp_path, 9, CARELESS, {"settings": {"pin": PLACEHOLDER}})
-    ended = subprocess.run([*LOAD, "--config", str(config)], capture_output=True, text=True, timeout=60)
+    ended = LOAD.run(["--config", config])
     assert ended.returncode == 2
     assert "in load.locustfile.settings.pin. Give a value with --set" in ended.stderr
 

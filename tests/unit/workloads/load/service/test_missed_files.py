@@ -6,7 +6,6 @@ The command's own list goes through the real watch, in a process of its own: an 
 import os
 import shutil
 import subprocess
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -20,11 +19,12 @@ from faultlab.load.service.missed_files import MissedFiles, Request
 from faultlab_cli.runs.locustfile import with_locustfile
 from faultlab_operator.loads.locustfile import Locustfile
 
+from tests.support.fork_server import ForkServer
+from tests.unit.workloads.load.program import LOAD, fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
-from tests.unit.workloads.load.test_locust_process import LOAD, _get, _running, _wait_until
 
-POD = """
+IMPORTS = """
 import os, sys
 from pathlib import Path
 import msgspec
@@ -32,7 +32,8 @@ from faultlab.contract.locustfile.left_behind import read_left_behind
 from faultlab.load.service.errors import Source
 from faultlab.load.service.file_watch import FileWatch
 from faultlab.load.service.own_file import names_in
-
+"""
+WATCHED_RUN = """
 root, file, left, libraries = sys.argv[1:]
 sys.path.append(libraries)
 source = Source(Path(root, file), Path(root))
@@ -41,6 +42,7 @@ watch.install()
 names_in(source, "")
 print(msgspec.json.encode(watch.misses()).decode())
 """
+POD = ForkServer(IMPORTS, IMPORTS + WATCHED_RUN)
 PRELUDE = """import glob, os, shutil
 from contextlib import suppress
 from pathlib import Path
@@ -114,8 +116,8 @@ def misses_in_pod(project: Path, sent: Locustfile) -> list[Miss]:
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_bytes(content)
     libraries = project.parent / "site-packages"
-    command = [sys.executable, "-c", POD, str(root), sent.place(), sent.left_behind or "", str(libraries)]
-    done = subprocess.run(command, cwd=root / (sent.working_directory or ""), capture_output=True, text=True)
+    arguments = [root, sent.place(), sent.left_behind or "", libraries]
+    done = POD.run(arguments, cwd=root / (sent.working_directory or ""))
     assert done.returncode == 0, done.stderr
     return msgspec.json.decode(done.stdout, type=list[Miss])
 
@@ -197,7 +199,7 @@ def outside(project: Path) -> Path:
         "found = glob.glob('../beside/' + computed('nosj.*'))",
         "found = list(os.walk('../beside'))",
         "found = os.path.exists(f'../beside/{len(\"a\")}.json')",
-        "found = glob.glob(f'{ROOT}/HOME/beside/*.json')",
+        "found = glob.glob(f'{Path(__file__).parents[3]}/HOME/beside/*.json')",
     ],
 )
 @pytest.mark.usefixtures("outside")
@@ -311,17 +313,17 @@ SWALLOWS = """
 def test_the_misses_of_all_processes_are_in_the_history_once(tmp_path: Path, unused_tcp_port: int) -> None:
     with serving() as service:
         config = _config(tmp_path, service.server_port, SWALLOWS, {"leftBehind": LEFT}, workers=2)
-        with _running(config, unused_tcp_port) as base:
-            _wait_until(base, lambda status: status["ok"] >= 20)
+        with running(config, unused_tcp_port, new_interpreter=True) as base:
+            wait_until(base, lambda status: status["ok"] >= 20)
             _requests(base)
-            last = msgspec.json.decode(_get(f"{base}/faultlab/history").splitlines()[-1])
+            last = msgspec.json.decode(fetch(f"{base}/faultlab/history").splitlines()[-1])
     misses = msgspec.convert(last["value"], UsersReport).misses
     assert [(each.line, each.include) for each in misses] == [(4, ("users.csv",)), (11, ("orders.csv",))]
 
 
 def test_a_file_that_cannot_start_without_them_names_the_files(tmp_path: Path) -> None:
     config = _config(tmp_path, 1, "import glob\nglob.glob('u*.csv')[0]", {"leftBehind": LEFT})
-    done = subprocess.run([*LOAD, "--config", config], capture_output=True, text=True, timeout=60)
+    done = LOAD.run(["--config", config])
     assert done.returncode == 2
     assert done.stderr.startswith("locustfile.py, line 2: IndexError")
     assert "users.csv was not sent (it is ignored by git): add --include users.csv" in done.stderr
@@ -329,5 +331,5 @@ def test_a_file_that_cannot_start_without_them_names_the_files(tmp_path: Path) -
 
 def test_a_list_that_cannot_be_read_is_refused(tmp_path: Path) -> None:
     config = _config(tmp_path, 1, SWALLOWS, {"leftBehind": "users.csv"})
-    done = subprocess.run([*LOAD, "--config", config], capture_output=True, text=True, timeout=60)
+    done = LOAD.run(["--config", config])
     assert (done.returncode, "leftBehind is not what" in done.stderr) == (2, True)

@@ -21,8 +21,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events
 
+from tests.unit.workloads.load.program import COMMAND, fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import SLOW_S, Service, serving
-from tests.unit.workloads.load.test_locust_process import LOAD, _get, _running, _wait_until
 
 PLAIN = """
     import time
@@ -118,9 +118,9 @@ def _config(path: Path, port: int, code: str | None, own: Any = None, **settings
 
 def _requests(base: str) -> dict[str, list[Operation]]:
     """Ends the load, and returns its history by key, which must be well formed and agree with the status."""
-    _get(f"{base}/faultlab/finish", "POST")
-    status = _wait_until(base, lambda status: status["phase"] == "finished")
-    events = msgspec.json.Decoder(Event).decode_lines(_get(f"{base}/faultlab/history"))
+    fetch(f"{base}/faultlab/finish", "POST")
+    status = wait_until(base, lambda status: status["phase"] == "finished")
+    events = msgspec.json.Decoder(Event).decode_lines(fetch(f"{base}/faultlab/history"))
     assert [event.time for event in events] == sorted(event.time for event in events)
     operations = pair_events(events)
     for outcome in ("ok", "fail", "info"):
@@ -143,13 +143,13 @@ def test_a_plain_file_runs_as_it_is_and_its_requests_are_the_history(
 ) -> None:
     with serving() as service:
         config = _config(tmp_path, service.server_port, PLAIN, workers=workers)
-        with _running(config, unused_tcp_port) as base:
-            status = _wait_until(base, _at_least(100))
+        with running(config, unused_tcp_port) as base:
+            status = wait_until(base, _at_least(100))
             assert (status["phase"], status["users"]) == ("running", 4)
-            assert b"faultlab/page/tab.js" in _get(base)
+            assert b"faultlab/page/tab.js" in fetch(base)
             requests = _requests(base)
-            assert b"GET,/product," in _get(f"{base}/stats/requests/csv") or workers > 1
-            assert not [each for each in _wait_until(base, bool)["changes"] if each["by"] != "machine"]
+            assert b"GET,/product," in fetch(f"{base}/stats/requests/csv") or workers > 1
+            assert not [each for each in wait_until(base, bool)["changes"] if each["by"] != "machine"]
     assert set(requests) == {"POST /login", "GET /", "GET /product"}
     assert len(requests["POST /login"]) == 4
     assert (service.cookies["/login"], service.cookies["/product?id=0"]) == (None, "session=1")
@@ -163,10 +163,10 @@ def test_every_way_in_which_a_request_can_end_is_in_the_history(tmp_path: Path, 
     with serving() as service:
         config = _config(tmp_path, service.server_port, EVERY_OUTCOME)
         (tmp_path / "own" / "paths.py").write_text("BROKEN = '/broken'")
-        with _running(config, unused_tcp_port) as base:
-            _wait_until(base, lambda _: service.paths.count("/hang") == 4)
+        with running(config, unused_tcp_port) as base:
+            wait_until(base, lambda _: service.paths.count("/hang") == 4)
             requests = _requests(base)
-            _wait_until(base, lambda _: (tmp_path / "locustfile" / "stopped").exists())
+            wait_until(base, lambda _: (tmp_path / "locustfile" / "stopped").exists())
     seen = {
         key: [(each.outcome, (each.error or "").partition(":")[0]) for each in some]
         for key, some in requests.items()
@@ -211,8 +211,8 @@ def test_a_shape_sets_the_users_and_ends_the_load(tmp_path: Path, workers: int, 
     """
     with serving() as service:
         config = _config(tmp_path, service.server_port, PLAIN + shape, workers=workers)
-        with _running(config, unused_tcp_port) as base:
-            status = _wait_until(base, lambda status: status["phase"] == "finished")
+        with running(config, unused_tcp_port) as base:
+            status = wait_until(base, lambda status: status["phase"] == "finished")
             assert len(_requests(base)["POST /login"]) == 2
     assert (status["shapedBy"], status["ended"]) == ("Short", "at the wish of its locustfile")
     assert [each["what"] for each in status["changes"] if each["by"] != "machine"] == ["ended"]
@@ -226,15 +226,15 @@ def test_without_a_file_users_keep_a_rate_and_notice_a_service_that_is_gone(
     arrival = {"mode": "constantRate", "operationsPerSecond": 50}
     with serving() as service:
         config = _config(tmp_path, service.server_port, None, speaks=speaks, arrival=arrival)
-        with _running(config, unused_tcp_port_factory()) as base:
-            _wait_until(base, _at_least(50))
+        with running(config, unused_tcp_port_factory()) as base:
+            wait_until(base, _at_least(50))
             requests = _requests(base)
     assert set(requests) == {key}
     due = sorted(each.due for each in requests[key])
     assert (due[40] - due[10]) / 1e9 == pytest.approx(30 / 50, rel=0.05)
     config = _config(tmp_path, service.server_port, None, speaks=speaks, stop={"operations": 10})
-    with _running(config, unused_tcp_port_factory()) as base:
-        _wait_until(base, lambda status: status["phase"] == "finished")
+    with running(config, unused_tcp_port_factory()) as base:
+        wait_until(base, lambda status: status["phase"] == "finished")
         errors = {(each.outcome, each.error) for each in _requests(base)[key]}
     assert errors == {("fail", "connection: Connection refused")}
 
@@ -251,7 +251,7 @@ def test_without_a_file_users_keep_a_rate_and_notice_a_service_that_is_gone(
 def test_a_file_that_cannot_be_loaded_ends_the_process_with_one_line(
     tmp_path: Path, code: str, message: str
 ) -> None:
-    command = [*LOAD, "--config", str(_config(tmp_path, 1, code)), "--headless", "--run-time", "1s"]
+    command = [*COMMAND, "--config", str(_config(tmp_path, 1, code)), "--headless", "--run-time", "1s"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 2
     (line,) = done.stderr.splitlines()
@@ -263,9 +263,9 @@ def test_a_file_whose_tasks_only_raise_fails_the_load(tmp_path: Path, unused_tcp
     code = PLAIN.replace("self.client.post", "self.clint.post")
     with (
         serving() as service,
-        _running(_config(tmp_path, service.server_port, code), unused_tcp_port) as base,
+        running(_config(tmp_path, service.server_port, code), unused_tcp_port) as base,
     ):
-        status = _wait_until(base, lambda status: status["phase"] == "failed")
+        status = wait_until(base, lambda status: status["phase"] == "failed")
     assert status["message"].startswith("no user has made a request: locustfile.py, line 11: AttributeError")
 
 
@@ -311,8 +311,8 @@ def test_both_http_clients_verify_the_service_with_the_ca(
         config = _config(
             tmp_path, service.server_port, code, caFile=str(tmp_path / "ca.crt"), serverName=name
         )
-        with _running(config, unused_tcp_port) as base:
-            _wait_until(base, lambda status: status["ok"] + status["fail"] + status["info"] == 4)
+        with running(config, unused_tcp_port) as base:
+            wait_until(base, lambda status: status["ok"] + status["fail"] + status["info"] == 4)
             requests = _requests(base)
     assert set(requests) == {"GET Plain", "GET Fast"}
     for some in requests.values():
@@ -334,6 +334,6 @@ def test_requirements_are_installed_from_the_index(tmp_path: Path, unused_tcp_po
     code = PLAIN.replace("import time", "import time, shop_paths").replace('"/login"', "shop_paths.HOME")
     own = {"requirements": ["shop-paths==1.0"], "indexUrl": (tmp_path / "index").as_uri()}
     with serving() as service:
-        with _running(_config(tmp_path, service.server_port, code, own), unused_tcp_port) as base:
-            _wait_until(base, _at_least(4))
+        with running(_config(tmp_path, service.server_port, code, own), unused_tcp_port) as base:
+            wait_until(base, _at_least(4))
         assert "/installed" in service.paths

@@ -14,9 +14,9 @@ import pytest
 from faultlab.contract.load import Locustfile
 from faultlab.load.service.own_file import prepare
 
+from tests.unit.workloads.load.program import fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _at_least, _config
-from tests.unit.workloads.load.test_locust_process import _get, _running, _wait_until
 
 CODE = """
     from locust import HttpUser, constant, events, task
@@ -44,9 +44,9 @@ def test_a_secret_sets_the_arguments_of_the_file_and_stays_off_the_page(
     monkeypatch.setenv("FAULTLAB_SECRET_VARIABLES", "LOCUST_API_TOKEN,TENANT")
     own = {"settings": {"api-token": "of-the-manifest"}}
     with serving() as service:
-        with _running(_config(tmp_path, service.server_port, CODE, own, workers=2), unused_tcp_port) as base:
-            _wait_until(base, _at_least(8))
-            page = _get(f"{base}/")
+        with running(_config(tmp_path, service.server_port, CODE, own, workers=2), unused_tcp_port) as base:
+            wait_until(base, _at_least(8))
+            page = fetch(f"{base}/")
         assert set(service.paths) == {"/marker-1/marker-2"}
     assert b"marker-" not in page
 

@@ -3,10 +3,8 @@
 import contextlib
 import http.client
 import json
-import os
 import signal
 import socket
-import subprocess
 import sys
 import threading
 import time
@@ -20,10 +18,13 @@ from typing import Any
 import hiredis
 import pytest
 
+from tests.support.fork_server import ForkServer, Process
 from tests.support.free_ports import free_ports
-from tests.unit.workloads.systems.raft import nursery
 
 PROGRAM = "from faultlab.node import main; main()"
+IMPORTS = "import aiohttp.web, faultlab.node, faultlab.runtime.process, faultlab.systems.raft.member"
+NODE = ForkServer(IMPORTS, PROGRAM)
+"""Runs `faultlab-node`."""
 TIMEOUT_S = 60
 """Only ends a test that fails: on a busy machine a start of Python alone can take 20 s."""
 
@@ -93,9 +94,9 @@ class Cluster:
         """As the operator would write them into the configuration."""
         self.headers: dict[str, str] = {}
         """Of orders."""
-        self.environment: dict[int, dict[str, str]] = {}
-        """What a member's process gets beside ours."""
-        self.processes: dict[int, subprocess.Popen[bytes] | nursery.Process] = {}
+        self.versions: dict[int, ForkServer] = {}
+        """What starts the members that run another version of the program."""
+        self.processes: dict[int, Process] = {}
 
     program = (sys.executable, "-c", PROGRAM)
     wait_for = staticmethod(wait_for)
@@ -134,14 +135,7 @@ class Cluster:
             with (self.directory / f"{index}.log").open("ab") as log:
                 options = ["--config", str(self.config_path(index)), "--member", f"demo-{index}", *arguments]
                 command = ["raft", *options, "--listen", "127.0.0.1"]
-                if self.program == Cluster.program and index not in self.environment:
-                    self.processes[index] = nursery.start(command, log)
-                    continue
-                self.processes[index] = subprocess.Popen(
-                    [*self.program, *command],
-                    stderr=log,
-                    env={**os.environ, **self.environment.get(index, {})},
-                )
+                self.processes[index] = self.versions.get(index, NODE).start(command, log, log)
 
     def start_steady(self) -> None:
         """Starts all with timers that outlast a stall of the machine, so that who leads stays.
@@ -155,7 +149,7 @@ class Cluster:
         steady = {"electionTimeoutMs": 5000, "heartbeatIntervalMs": 500, **self.settings}
         self.settings = steady
         self.start(*range(1, self.size))
-        self.settings = steady | {"electionTimeoutMs": 500, "heartbeatIntervalMs": 50, "checkQuorum": False}
+        self.settings = steady | {"electionTimeoutMs": 200, "heartbeatIntervalMs": 50, "checkQuorum": False}
         self.start(0)
         self.settings = steady
         self.leader()

@@ -4,6 +4,8 @@ from typing import Any
 
 import pytest
 
+from faultlab.runtime.files import RealFile, RealFiles
+
 from tests.unit.workloads.systems.raft.cluster import Cluster
 from tests.unit.workloads.systems.raft.node.raft_trio import Trio
 
@@ -29,7 +31,11 @@ def make_cluster(tmp_path: Path) -> Iterator[Callable[..., Cluster]]:
 
 
 @pytest.fixture
-def make_trio(tmp_path: Path) -> Iterator[Callable[..., Trio]]:
+def make_trio(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[..., Trio]]:
+    # A trio's files lose nothing that was written, so waiting for the disk would show nothing.
+    monkeypatch.setattr(RealFile, "write_synced", RealFile.write_at)
+    monkeypatch.setattr(RealFile, "sync", lambda _: None)
+    monkeypatch.setattr(RealFiles, "sync_directory", lambda *_: None)
     made: list[Trio] = []
 
     def make(**settings: Any) -> Trio:

@@ -4,7 +4,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -208,62 +207,25 @@ def test_redis_benchmark_works(shared_cluster: "Cluster") -> None:
     assert done.stdout.count("requests per second") == 6
 
 
-class Writer(threading.Thread):
-    """Sets key i to i on one member after another, and remembers what was acknowledged."""
-
-    def __init__(self, cluster: "Cluster", name: int) -> None:
-        super().__init__(daemon=True)
-        self.cluster, self.prefix = cluster, f"w{name}"
-        self.member = name % cluster.size
-        self.acknowledged: list[int] = []
-        self.unknown: list[int] = []
-        self.ending = threading.Event()
-
-    def run(self) -> None:
-        client = None
-        number = 0
-        while not self.ending.is_set():
-            number += 1
-            try:
-                client = client or self.cluster.client(self.member, timeout_s=5)
-                reply = client.ask("SET", f"{self.prefix}-{number}", str(number))
-            except OSError:
-                client = None
-                self.member = (self.member + 1) % self.cluster.size
-                time.sleep(0.01)
-                continue
-            if reply == b"OK":
-                self.acknowledged.append(number)
-
-
 def test_no_acknowledged_write_is_lost_when_leaders_are_killed(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(3)
-    writers = [Writer(cluster, number) for number in range(6)]
     cluster.leader()
-    for writer in writers:
-        writer.start()
-    for _ in range(2):
-        enough = sum(len(writer.acknowledged) for writer in writers) + 200
-        while sum(len(writer.acknowledged) for writer in writers) < enough:
-            time.sleep(0.01)
-        leader = cluster.leader()
-        cluster.kill(leader)
-        successor = cluster.leader()
-        assert successor != leader
-        cluster.start(leader)
-        cluster.leader()
-    for writer in writers:
-        writer.ending.set()
-        writer.join(10)
+    with cluster.writers(range(3), count=6) as writers:
+        for _ in range(2):
+            writers.wait_for_more(200)
+            leader = cluster.leader()
+            cluster.kill(leader)
+            successor = cluster.leader()
+            assert successor != leader
+            cluster.start(leader)
+            cluster.leader()
     for index in range(3):
         cluster.kill(index)
     cluster.start()
     cluster.leader()
     with cluster.client(0) as client:
-        for writer in writers:
-            lost = [n for n in writer.acknowledged if client.ask("GET", f"{writer.prefix}-{n}") != b"%d" % n]
-            assert lost == []
-    assert sum(len(writer.acknowledged) for writer in writers) > 400
+        assert writers.lost(client) == []
+    assert writers.count > 400
 
 
 def test_a_failover_is_reported_in_events(make_cluster: MakeCluster) -> None:
@@ -390,16 +352,11 @@ def test_a_cluster_of_one_serves(make_cluster: MakeCluster) -> None:
 def test_sigterm_ends_a_busy_member_cleanly_within_a_second(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(3)
     cluster.leader()
-    writers = [Writer(cluster, number) for number in range(3)]
-    for writer in writers:
-        writer.start()
-    cluster.wait_for("writes", lambda: all(writer.acknowledged for writer in writers))
-    process = cluster.processes[0]
-    started = time.monotonic()
-    process.send_signal(signal.SIGTERM)
-    assert process.wait(5) == 0
-    assert time.monotonic() - started < 1.5
-    for writer in writers:
-        writer.ending.set()
-        writer.join(10)
+    with cluster.writers(range(3), count=3) as writers:
+        cluster.wait_for("writes", lambda: all(writers.acknowledged))
+        process = cluster.processes[0]
+        started = time.monotonic()
+        process.send_signal(signal.SIGTERM)
+        assert process.wait(5) == 0
+        assert time.monotonic() - started < 1.5
     assert "Traceback" not in cluster.log_text(0)

@@ -6,8 +6,6 @@ import secrets
 import signal
 import socket
 import socketserver
-import subprocess
-import sys
 import threading
 import time
 import urllib.request
@@ -26,12 +24,13 @@ from faultlab.contract.load import Arrival, Keys, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history.events import Event
 
+from tests.unit.workloads.load.program import LOAD
+
 if TYPE_CHECKING:
     from tests.conftest import Cluster
 
 MakeCluster = Callable[..., "Cluster"]
 
-LOAD = "from faultlab.load.main import main; main()"
 MIX = Mix(read=30, write=15, cas=10, append=25, incr=20)
 
 
@@ -97,20 +96,8 @@ class Load:
         path.write_bytes(msgspec.json.encode(config))
         self._url = f"http://127.0.0.1:{port}/faultlab/"
         with (directory / "load.log").open("wb") as log:
-            self._process = subprocess.Popen(
-                [
-                    sys.executable,
-                    "-c",
-                    LOAD,
-                    "--config",
-                    str(path),
-                    "--listen",
-                    "127.0.0.1",
-                    "--port",
-                    str(port),
-                ],
-                stdout=log,
-                stderr=log,
+            self._process = LOAD.start(
+                ["--config", path, "--listen", "127.0.0.1", "--port", str(port)], log, log
             )
 
     def __enter__(self) -> "Load":

@@ -39,10 +39,7 @@ def test_a_transfer_is_a_short_wait_for_clients_and_no_error(make_cluster: MakeC
     events = [event for event in cluster.events(leader) if event["type"] == "LeadershipTransfer"]
     assert all(event["leader"].startswith("demo-") for event in events)
 
-
-def test_a_transfer_to_nobody_in_particular_finds_somebody(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster(3, steady=True, **SLOW)
-    leader = cluster.leader()
+    # A transfer to nobody in particular finds somebody.
     status, document = cluster.post(leader, "/transfer", {})
     assert status == 200
     assert document["leader"] != f"demo-{leader}"

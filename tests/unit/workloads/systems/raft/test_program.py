@@ -19,14 +19,12 @@ from faultlab.systems.raft.core.configuration import Configuration
 from faultlab.systems.raft.core.messages import Entry, HardState
 from faultlab.systems.raft.storage.store import open_storage
 
-PROGRAM = "from faultlab.node import main; main()"
+from tests.unit.workloads.systems.raft.cluster import NODE, PROGRAM
 
 
 def run(*args: str, pod_name: str | None = None) -> subprocess.CompletedProcess[str]:
     environment = {"POD_NAME": pod_name} if pod_name is not None else {}
-    return subprocess.run(
-        [sys.executable, "-c", PROGRAM, *args], capture_output=True, text=True, timeout=60, env=environment
-    )
+    return NODE.run(args, env=environment)
 
 
 def write_config(directory: Path, **changes: Any) -> str:
@@ -131,8 +129,6 @@ def test_an_empty_directory_under_a_known_id_is_refused_with_exit_65_and_what_to
 
 
 def test_a_port_in_use_is_refused_with_exit_1(tmp_path: Path) -> None:
-    import socket
-
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
@@ -154,8 +150,7 @@ def test_a_port_in_use_is_refused_with_exit_1(tmp_path: Path) -> None:
 
 def test_the_program_is_quick_to_import() -> None:
     """0.35 s on an idle machine: the best of several, with room for a busy one."""
-    best = min(_import_time_s() for _ in range(5))
-    assert best < 0.7
+    assert any(_import_time_s() < 0.7 for _ in range(5))
 
 
 def _import_time_s() -> float:
@@ -194,7 +189,7 @@ def test_a_replacement_that_finds_no_leader_says_so_and_hears_ctrl_c(tmp_path: P
 
 @pytest.mark.parametrize("answer", [b"-ERR what?\r\n", b"HTTP/1.0 200 OK\r\n\r\n<html>"])
 def test_what_is_no_admin_port_is_named(answer: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(replacement, "_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(replacement, "_DEADLINE_S", 0.1)
     with socket.create_server(("127.0.0.1", 0)) as stranger:
 
         def serve() -> None:

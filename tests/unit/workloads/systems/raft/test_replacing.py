@@ -34,16 +34,6 @@ def lose_data(cluster: "Cluster", index: int) -> None:
     shutil.rmtree(cluster.data_dir(index))
 
 
-def test_an_emptied_directory_of_a_cluster_that_serves_is_refused(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster(3)
-    cluster.leader()
-    cluster.settings["initialState"] = "existing"
-    lose_data(cluster, 2)
-    cluster.start(2)
-    assert ended(cluster, 2) == 65
-    assert "must not come back under this id" in cluster.log_text(2)
-
-
 def test_one_that_slips_through_is_refused_by_its_peers_by_its_uuid(make_cluster: MakeCluster) -> None:
     """Second line: the configuration file still says that the cluster is new."""
     cluster = make_cluster(3)
@@ -170,6 +160,7 @@ def test_what_the_shortcut_would_lose(make_cluster: MakeCluster, rule: str | Non
     cluster.start(behind, loses)
     if rule is None:
         assert ended(cluster, loses) == 65
+        assert "must not come back under this id" in cluster.log_text(loses)
         cluster.start(leader)
         assert cluster.leader() == leader
         with cluster.client(behind) as client:

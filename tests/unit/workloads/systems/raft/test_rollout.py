@@ -5,49 +5,50 @@ The members of the first release are that release: its code, out of the reposito
 
 import signal
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.support import ROOT
-
-if TYPE_CHECKING:
-    from tests.conftest import Cluster
+from tests.support.fork_server import ForkServer
+from tests.unit.workloads.systems.raft.cluster import NODE, PROGRAM, Cluster
 
 RELEASE = "4c9ffff"
 """Where git finds a program that knows only log format 1; no tag names it."""
 
 
 @pytest.fixture
-def released(tmp_path: Path) -> dict[str, str]:
-    """The environment in which a member runs the released code."""
+def released(tmp_path: Path) -> Iterator[ForkServer]:
+    """Starts members that run the released code."""
     archive = subprocess.run(
         ["git", "archive", RELEASE, "workloads"], cwd=ROOT, capture_output=True, check=False
     )
     if archive.returncode:
         pytest.skip(f"commit {RELEASE} is not in this checkout: {archive.stderr.decode().strip()[:200]}")
     subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
-    return {"PYTHONPATH": str(tmp_path / "workloads")}
+    imports = "import aiohttp.web, faultlab.node, faultlab.raft.member"
+    server = ForkServer(imports, PROGRAM, {"PYTHONPATH": str(tmp_path / "workloads")})
+    yield server
+    server.close()
 
 
-def replace(cluster: "Cluster", index: int, environment: dict[str, str]) -> None:
+def replace(cluster: Cluster, index: int, version: ForkServer) -> None:
     """Ends a member as a rollout does, and starts it with other code on the same data."""
     cluster.signal(index, signal.SIGTERM)
     assert cluster.processes.pop(index).wait(10) == 0
-    cluster.environment[index] = environment
+    cluster.versions[index] = version
     cluster.start(index)
     cluster.wait_for(f"member {index}", lambda: cluster.status(index)["ready"])
 
 
 def test_a_rollout_from_the_first_release_under_load(
-    make_cluster: Callable[..., "Cluster"], released: dict[str, str]
+    make_cluster: Callable[..., Cluster], released: ForkServer
 ) -> None:
     # The steps name who leads, so a stall while another member starts must not depose it.
     cluster = make_cluster(0, snapshotLogBytes=150_000, electionTimeoutMs=2000)
     cluster.size = 3
-    cluster.environment = dict.fromkeys(range(3), released)
+    cluster.versions = dict.fromkeys(range(3), released)
     cluster.start()
     last = cluster.leader()
     assert "language" not in cluster.status(last), "this is not the released code"
@@ -55,11 +56,11 @@ def test_a_rollout_from_the_first_release_under_load(
 
     with cluster.writers(range(3), value="." * 300) as writers:
         writers.wait_for_more(200)
-        replace(cluster, first, {})
+        replace(cluster, first, NODE)
         with cluster.client(first) as client:
             assert f"BUSY demo-{last}, which leads, runs an older version" in client.error("APPEND", "k", "v")
             assert client.ask("INCR", "n") == 1
-        replace(cluster, second, {})
+        replace(cluster, second, NODE)
         status, _ = cluster.post(last, "/transfer", {"to": f"demo-{second}"})
         assert status == 200
         for index in (first, second):
@@ -74,14 +75,14 @@ def test_a_rollout_from_the_first_release_under_load(
                 assert client.ask("MULTI") == b"OK"
                 assert client.ask("INCR", "n") == b"QUEUED"
                 assert f"BUSY demo-{last} runs an older version" in client.error("EXEC")
-        replace(cluster, last, {})
+        replace(cluster, last, NODE)
         writers.wait_for_more(500)
         assert all(cluster.status(index)["snapshotIndex"] > 0 for index in range(3))
 
         # Nothing new is in the log yet, so there is a way back, snapshots and all.
         replace(cluster, first, released)
         writers.wait_for_more(200)
-        replace(cluster, first, {})
+        replace(cluster, first, NODE)
 
         with cluster.client(first) as client:
             assert client.ask("GET", "n") == b"1"

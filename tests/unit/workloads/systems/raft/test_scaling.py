@@ -53,20 +53,9 @@ def test_three_become_five_and_three_again_under_load_and_nothing_is_lost(make_c
     assert "LeaderLost" not in {event["type"] for event in later}
 
 
-def test_a_member_added_twice_has_another_id_each_time(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster(1)
-    cluster.leader()
-    seen = set()
-    for _ in range(2):
-        cluster.change_members([0, 1])
-        seen.add(cluster.ids[1])
-        cluster.change_members([0])
-        cluster.kill(1)
-    assert len(seen) == 2
-    assert all(member_id.startswith("demo-1#") for member_id in seen)
-
-
-def test_a_new_id_removes_what_the_one_before_it_has_left(make_cluster: MakeCluster) -> None:
+def test_a_member_added_twice_gets_another_id_which_removes_the_data_of_the_first(
+    make_cluster: MakeCluster,
+) -> None:
     cluster = make_cluster(1)
     cluster.leader()
     cluster.change_members([0, 1])
@@ -82,10 +71,12 @@ def test_a_new_id_removes_what_the_one_before_it_has_left(make_cluster: MakeClus
         ),
     )
     assert first != cluster.ids[1]
+    assert all(member_id.startswith("demo-1#") for member_id in (first, cluster.ids[1]))
+    cluster.change_members([0])
 
 
-def test_who_does_not_lead_says_who_does(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster(3, steady=True)
+def test_who_does_not_lead_says_who_does(shared_cluster: "Cluster") -> None:
+    cluster = shared_cluster
     leader = cluster.leader()
     follower = (leader + 1) % 3
     members = [cluster.address(index) for index in range(3)]
