@@ -1,3 +1,4 @@
+import asyncio
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
@@ -5,6 +6,7 @@ import aiohttp
 import pytest
 
 from tests.unit.operator.fake_members import FakeMember, configured, started, until
+from tests.unit.operator.idle_time import skip_idle_time
 
 
 @pytest.fixture
@@ -25,3 +27,9 @@ async def http() -> AsyncIterator[aiohttp.ClientSession]:
 @pytest.fixture(name="until")
 def _until() -> Callable[..., Any]:
     return until
+
+
+@pytest.fixture
+async def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Lets the operator's timers run ten times as fast while the event loop has nothing to do."""
+    skip_idle_time(asyncio.get_running_loop(), monkeypatch)

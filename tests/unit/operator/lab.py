@@ -2,9 +2,8 @@
 
 import asyncio
 import functools
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Collection, Sequence
 from contextlib import asynccontextmanager
-from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -76,11 +75,15 @@ _crds = functools.cache(load_crds)  # their YAML takes longer to read than most 
 
 
 @asynccontextmanager
-async def serving() -> AsyncIterator[tuple[Registry, str]]:
-    """The embedded API with the CRDs and a namespace; its registry and its address."""
+async def serving(kinds: Collection[str] | None = None) -> AsyncIterator[tuple[Registry, str]]:
+    """Serves the embedded API with a namespace, and yields its registry and its address.
+
+    It has the CRDs of `kinds`, by default all: creating them takes longer than many a test.
+    """
     registry = open_registry(None)
     for crd in _crds():
-        registry.create("customresourcedefinitions.apiextensions.k8s.io", deepcopy(crd))
+        if kinds is None or crd["spec"]["names"]["kind"] in kinds:
+            registry.create("customresourcedefinitions.apiextensions.k8s.io", crd)
     labels = {"faultlab.dev/chaos": "enabled"}
     registry.create("namespaces", {"metadata": {"name": NAMESPACE, "labels": labels}})
     app = build_app(registry, NoNode(), ApiSettings(tokens={TOKEN: "tests"}))

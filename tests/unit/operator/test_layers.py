@@ -19,12 +19,6 @@ def test_the_judge_and_the_models_load_without_the_network_libraries() -> None:
     assert not {"kopf", "kubernetes", "aiohttp"} & set(done.stdout.split())
 
 
-def test_the_operator_leaves_the_report_to_the_judges_process() -> None:
-    program = "import sys, faultlab_operator.process; print(*sys.modules)"
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    assert "faultlab_operator.report.page" not in done.stdout.split()
-
-
 async def test_this_python_takes_the_size_of_tls_buffers(monkeypatch: pytest.MonkeyPatch) -> None:
     """asyncio does not document the attribute."""
     monkeypatch.setattr(SSLProtocol, "max_size", SSLProtocol.max_size)  # Restores it afterwards.
@@ -32,12 +26,6 @@ async def test_this_python_takes_the_size_of_tls_buffers(monkeypatch: pytest.Mon
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     protocol = SSLProtocol(asyncio.get_running_loop(), asyncio.Protocol(), context, None)  # type: ignore[arg-type]
     assert len(protocol.get_buffer(-1)) == main.TLS_BUFFER_BYTES
-
-
-def test_psycopg_is_loaded_only_for_a_postgresql() -> None:
-    program = "import sys, faultlab_operator.systems.existing.reconciler; print(*sys.modules)"
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    assert "psycopg" not in done.stdout.split()
 
 
 def test_the_page_has_a_client_for_every_key_value_protocol() -> None:

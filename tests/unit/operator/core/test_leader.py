@@ -19,6 +19,8 @@ from tests.support.budget import budget
 from tests.support.fake_clocks import ManualClock
 from tests.unit.operator.lab import NAMESPACE, client, resource_of, serving
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 WALL = "2030-01-01T00:00:00.000000Z"
 
 
@@ -128,7 +130,7 @@ def test_never_two_hold_it_whatever_is_delayed_or_lost(data: st.DataObject) -> N
 async def locks() -> AsyncIterator[Any]:
     """Makes locks on one API server; gives its registry too."""
     async with AsyncExitStack() as stack:
-        registry, address = await stack.enter_async_context(serving())
+        registry, address = await stack.enter_async_context(serving(kinds=()))
 
         async def make(identity: str, clock: Any) -> LeaderLock:
             kube = await stack.enter_async_context(client(address, Cache()))
@@ -206,7 +208,7 @@ async def test_whoever_cannot_renew_stops_before_another_may_begin_and_ends_afte
 ) -> None:
     clock = ManualClock(1000.0)
     async with AsyncExitStack() as server:
-        _, address = await server.enter_async_context(serving())
+        _, address = await server.enter_async_context(serving(kinds=()))
         async with client(address, Cache()) as kube:
             lock = LeaderLock(kube, clock, NAMESPACE, "cut off")
             await lock.acquire()
@@ -273,7 +275,7 @@ async def test_an_api_server_that_is_away_is_waited_for(until: Any, caplog: pyte
 
 
 async def test_a_client_that_may_not_write_sends_nothing() -> None:
-    async with serving() as (registry, address), client(address, Cache()) as kube:
+    async with serving(kinds=()) as (registry, address), client(address, Cache()) as kube:
         kube._may_write = lambda: False
         obj = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "namespace": NAMESPACE}}
         with pytest.raises(LeadershipLost, match="is not the leader"):

@@ -1,6 +1,7 @@
 """What keeps the operator's memory at rest low. Each program runs in a process of its own."""
 
 import asyncio
+import json
 import subprocess
 import sys
 from pathlib import Path
@@ -28,7 +29,36 @@ really_run, main.asyncio.run = main.asyncio.run, assemble_only
 assert main.main([]) == 0
 """
 """The console script up to its first request."""
+REPORT = """
+report = {"modules": list(sys.modules)}
 
+from faultlab_operator.faults.resource import FaultStatus
+from faultlab_operator.resources.base import Resource
+
+models = (FaultStatus, *Resource.__subclasses__())
+report["validators"] = [each.__name__ for each in models if each.__pydantic_complete__]
+
+import faultlab_operator.systems.existing.reconciler
+
+report["modules for existing systems"] = list(sys.modules)
+
+import json, kubernetes
+
+report["kubernetes"] = [
+    kubernetes.config.load_kube_config.__name__,
+    str(kubernetes.utils.parse_quantity("1Ki")),
+    kubernetes.__project__,
+    kubernetes.watch.Watch.__name__,
+]
+print(json.dumps(report))
+"""
+
+NEEDED = {
+    "kopf",
+    "kubernetes.utils.quantity",
+    "faultlab_operator.http.server",
+    "faultlab_operator.process",
+}
 HEAVY = {
     "kubernetes.config",
     "kubernetes.dynamic",
@@ -36,6 +66,7 @@ HEAVY = {
     "requests",
     "oauthlib",
     "jinja2",
+    "faultlab_operator.report.page",  # The judge's process writes the report.
     "faultlab.systems.sharding.placement.space",
 }
 DEFERRED = "import sys; from faultlab_operator.core.lazy_packages import defer_package; defer_package('big')"
@@ -47,29 +78,31 @@ def printed(program: str, folder: Path | None = None) -> list[str]:
     return done.stdout.split()
 
 
-def test_the_operator_starts_without_heavy_modules() -> None:
-    modules = set(printed(f"{START}print(*sys.modules)"))
-    assert {"kopf", "kubernetes.utils.quantity", "faultlab_operator.http.server"} <= modules
+@pytest.fixture(scope="module")
+def started() -> dict[str, list[str]]:
+    """What `REPORT` finds in an operator that has just started."""
+    done = subprocess.run([sys.executable, "-c", START + REPORT], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    report: dict[str, list[str]] = json.loads(done.stdout)
+    return report
+
+
+def test_the_operator_starts_without_heavy_modules(started: dict[str, list[str]]) -> None:
+    modules = set(started["modules"])
+    assert not NEEDED - modules
     assert not HEAVY & modules
 
 
-def test_the_operator_starts_without_the_validators_of_its_kinds() -> None:
-    program = f"""{START}
-from faultlab_operator.faults.resource import FaultStatus
-from faultlab_operator.resources.base import Resource
-
-print(*(each.__name__ for each in (FaultStatus, *Resource.__subclasses__()) if each.__pydantic_complete__))
-"""
-    assert printed(program) == []
+def test_the_operator_starts_without_the_validators_of_its_kinds(started: dict[str, list[str]]) -> None:
+    assert started["validators"] == []
 
 
-def test_the_rest_of_kubernetes_still_loads_when_it_is_asked_for() -> None:
-    program = f"""{START}
-import kubernetes
-print(kubernetes.config.load_kube_config.__name__, kubernetes.utils.parse_quantity("1Ki"))
-print(kubernetes.__project__, kubernetes.watch.Watch.__name__)
-"""
-    assert printed(program) == ["load_kube_config", "1024", "kubernetes", "Watch"]
+def test_psycopg_is_loaded_only_for_a_postgresql(started: dict[str, list[str]]) -> None:
+    assert "psycopg" not in started["modules for existing systems"]
+
+
+def test_the_rest_of_kubernetes_still_loads_when_it_is_asked_for(started: dict[str, list[str]]) -> None:
+    assert started["kubernetes"] == ["load_kube_config", "1024", "kubernetes", "Watch"]
 
 
 @pytest.fixture

@@ -11,6 +11,8 @@ import pytest
 from faultlab_operator.core import Key, SystemClock, WorkQueue
 from faultlab_operator.core.queue import BACKOFF_S, MIN_INTERVAL_S
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 A, B = Key("RaftCluster", "ns", "a"), Key("RaftCluster", "ns", "b")
 
 

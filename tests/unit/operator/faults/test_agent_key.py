@@ -26,7 +26,7 @@ NODE = "worker"
 
 @pytest.fixture
 async def api() -> AsyncIterator[Any]:
-    async with serving() as (registry, address), client(address, Cache()) as kube:
+    async with serving(kinds=()) as (registry, address), client(address, Cache()) as kube:
         yield registry, kube
 
 

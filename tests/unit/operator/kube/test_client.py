@@ -45,7 +45,7 @@ async def api(
 ) -> AsyncIterator[tuple[Any, KubeClient, Cache]]:
     monkeypatch.setattr("faultlab_operator.kube.client.sender_for", request.param)
     cache = Cache()
-    async with serving() as (registry, address), client(address, cache) as kube:
+    async with serving(["RaftCluster"]) as (registry, address), client(address, cache) as kube:
         yield registry, kube, cache
 
 
@@ -187,7 +187,7 @@ async def test_no_server_is_unavailable() -> None:
 
 
 async def test_the_librarys_models_are_not_needed_for_the_image_lacks_them() -> None:
-    async with serving() as (_, address):
+    async with serving(kinds=()) as (_, address):
         running = await asyncio.create_subprocess_exec(
             sys.executable, "-c", IN_THE_IMAGE, address, TOKEN, NAMESPACE, stdout=asyncio.subprocess.PIPE
         )

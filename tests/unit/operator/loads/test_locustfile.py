@@ -19,6 +19,8 @@ from faultlab_operator.systems.contract import Tls
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 from tests.unit.operator.systems.existing import test_service as shop
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 SYSTEM = {"kind": "ExistingSystem", "name": "shop"}
 CERTIFICATE = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
 

@@ -13,6 +13,8 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.members import MembersHub, follower
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 DEMO = Key("RaftCluster", "ns", "demo")
 NAMES = ("demo-0", "demo-1", "demo-2")
 

@@ -4,7 +4,6 @@ import asyncio
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +26,12 @@ from faultlab_operator.services import Services
 from tests.support.fake_kube import CachedKube
 
 NAMESPACE = "lab"
+CLOCK = SystemClock()
+"""The stand-ins use the operator's clock too, which the fixture `short_waits` moves ahead."""
+
+
+def _monotonic_ns() -> int:
+    return round(CLOCK.monotonic() * 1e9)
 
 
 class FakeKube(CachedKube):
@@ -83,10 +88,10 @@ class FakeHub:
     def status(self, _namespace: str, name: str) -> LoadStatus | None:
         if self.phase is None:
             return None
-        now = time.monotonic_ns()
+        now = _monotonic_ns()
         window = LoadWindow(600, 300, 600, 0, 0, 1.0, 2.0)
         return LoadStatus(
-            name, self.phase, 10, 0, 0, 0, 20, window, now, format_time(datetime.now(UTC)), self.started,
+            name, self.phase, 10, 0, 0, 0, 20, window, now, format_time(CLOCK.now()), self.started,
             self.started,
         )  # fmt: skip
 
@@ -121,7 +126,7 @@ LEADS = MemberStatus(
 
 
 def elected(term: int) -> MemberEvent:
-    now = rfc3339(datetime.now(UTC))
+    now = rfc3339(CLOCK.now())
     return MemberEvent(term, "demo-0", "LeaderElected", term, now, 0, "a")
 
 
@@ -133,7 +138,7 @@ class Lab:
         self.raft_ready = True
         self.services = Services(
             settings=Settings(data_dir=tmp_path, world="embedded"),
-            clock=SystemClock(),
+            clock=CLOCK,
             cache=self.cache,
             kube=self.kube,  # type: ignore[arg-type]
             members=self.hub,  # type: ignore[arg-type]
@@ -179,7 +184,7 @@ class Lab:
             ready = {"type": "Ready", "status": str(self.raft_ready)}
             self._say(now, {"conditions": [ready], "initialReplicas": 3})
         if key.kind == "LockComparison":
-            self.hub.phase, self.hub.started = "running", time.monotonic_ns()
+            self.hub.phase, self.hub.started = "running", _monotonic_ns()
             for pod in ("demo-etcd-clients", "demo-etcd-holder"):
                 metadata = {"name": pod, "namespace": NAMESPACE}
                 self.kube.put({"kind": "Pod", "metadata": metadata, "status": {"podIP": f"ip of {pod}"}})
@@ -188,10 +193,10 @@ class Lab:
             members = [{"name": f"store-{index}"} for index in range(2)]
             self._say(now, {"conditions": [{"type": "Ready", "status": "True"}], "members": members})
         if key.kind == "LoadTest":
-            self.hub.phase, self.hub.started = "running", time.monotonic_ns()
+            self.hub.phase, self.hub.started = "running", _monotonic_ns()
             self._say(now, {"phase": "Running"})
         if key.kind == "NetworkPartition":
-            moment = rfc3339(datetime.now(UTC))
+            moment = rfc3339(CLOCK.now())
             times = dict.fromkeys(("injectedAt", "observedAt", "healedAt", "healVerifiedAt"), moment)
             edges = [{"source": "demo-0", "target": "demo-1"}]
             chosen = {"type": "Selected", "status": "True", "reason": "Chosen", "lastTransitionTime": moment}

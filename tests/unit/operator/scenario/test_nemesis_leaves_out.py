@@ -18,6 +18,8 @@ from faultlab_operator.scenario.reconciler import ScenarioReconciler
 from tests.unit.operator.scenario.surroundings import LEADS, NAMESPACE, JudgeHere, Lab, events_of, run
 from tests.unit.operator.scenario.test_nemesis import system, with_nemesis
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 SAID = "the nemesis left out slowDisk, fullDisk, because node node-2 cannot do this: its kernel is too old"
 
 

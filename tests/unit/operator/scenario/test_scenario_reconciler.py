@@ -1,5 +1,6 @@
 """A Scenario from its resource to its verdict, against controllers of a few lines and a real judge."""
 
+import asyncio
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,7 @@ from faultlab_operator.scenario.observation import see_load
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
 from faultlab_operator.scenario.resource import Scenario
 
+from tests.unit.operator.idle_time import skip_idle_time
 from tests.unit.operator.scenario.surroundings import (
     LEADS,
     NAMESPACE,
@@ -31,7 +33,8 @@ from tests.unit.operator.scenario.surroundings import (
 
 
 @pytest.fixture
-def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
+async def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
+    skip_idle_time(asyncio.get_running_loop(), monkeypatch)
     monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
     return Lab(tmp_path)
 

@@ -16,6 +16,8 @@ from faultlab_operator.systems.contract import SystemRun
 
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 
 @pytest.fixture
 async def lab(members: list[Any]) -> AsyncIterator[Lab]:

@@ -12,6 +12,8 @@ from faultlab_operator.systems.raft.children import raft_selector
 
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 
 @pytest.fixture
 async def lab(members: list[Any]) -> AsyncIterator[Lab]:

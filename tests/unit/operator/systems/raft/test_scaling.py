@@ -17,6 +17,8 @@ from tests.unit.operator.fake_members import started
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
 from tests.unit.operator.systems.raft.helpers import FakeRaft
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 COMMIT_LACKS = 3880
 """Entries; of 4,000."""
 

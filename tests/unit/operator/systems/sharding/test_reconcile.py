@@ -16,6 +16,8 @@ from tests.unit.operator.fake_members import started
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
 from tests.unit.operator.systems.sharding.helpers import FakeStore
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 RESOURCE = "shardedstores.faultlab.dev"
 
 
