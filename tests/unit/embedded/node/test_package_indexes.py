@@ -2,10 +2,11 @@
 
 import http.server
 import os
+import shutil
 import sys
 import threading
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -294,7 +295,7 @@ def server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
             wheel.writestr(f"{info}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
             wheel.writestr(f"{info}/RECORD", "")
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), partial(Indexes, directory=tmp_path)) as served:
-        threading.Thread(target=served.serve_forever, daemon=True).start()
+        threading.Thread(target=served.serve_forever, args=(0.02,), daemon=True).start()
         address = f"http://127.0.0.1:{served.server_port}"
         (tmp_path / "own.conf").write_text(f"[install]\nextra-index-url = {address}/default\nno-index = yes")
         for name in [name for name in os.environ if name.startswith("PIP_")]:
@@ -310,7 +311,32 @@ def server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
         served.shutdown()
 
 
+@pytest.fixture(scope="module")
+def environment_with_pip(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Where `copied_pip` keeps the first virtual environment."""
+    return tmp_path_factory.mktemp("pip") / "environment"
+
+
+@pytest.fixture
+def copied_pip(environment_with_pip: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Only the first build makes its virtual environment, which takes seconds. Later ones get a copy."""
+    really_run = packages._run
+
+    def run(command: Sequence[str], *arguments: Any) -> str:
+        if list(command[2:-1]) != ["-m", "venv"]:
+            return really_run(command, *arguments)
+        if environment_with_pip.exists():
+            shutil.copytree(environment_with_pip, command[-1], symlinks=True, dirs_exist_ok=True)
+        else:
+            assert really_run(command, *arguments) == ""
+            shutil.copytree(command[-1], environment_with_pip, symlinks=True)
+        return ""
+
+    monkeypatch.setattr(packages, "_run", run)
+
+
 @pytest.mark.timeout(300)
+@pytest.mark.usefixtures("copied_pip")
 def test_the_users_own_settings_do_not_win_over_the_dockerfiles(tmp_path: Path, server: str) -> None:
     listed = {"requirements.txt": f"-i ${{INDEX}}\n--extra-index-url {server}/empty\nour-lib"}
     folder = prepare(
@@ -323,6 +349,7 @@ def test_the_users_own_settings_do_not_win_over_the_dockerfiles(tmp_path: Path, 
 
 
 @pytest.mark.timeout(300)
+@pytest.mark.usefixtures("copied_pip")
 def test_an_extra_index_that_wants_a_login_is_not_passed_over(tmp_path: Path, server: str) -> None:
     locked = server.replace("://", "://ci:expired@") + "/locked"
     folder = prepare(tmp_path / "app", f"RUN {PIP} --extra-index-url {locked}", {})
@@ -332,6 +359,7 @@ def test_an_extra_index_that_wants_a_login_is_not_passed_over(tmp_path: Path, se
 
 
 @pytest.mark.timeout(300)
+@pytest.mark.usefixtures("copied_pip")
 def test_an_uninstalled_package_comes_from_the_later_index(tmp_path: Path, server: str) -> None:
     lines = f"RUN {PIP} -i {server}/default\nRUN pip uninstall -y our-lib && {PIP} -i {server}/private"
     built = builder.build(Resolver().settings, "shop:1", prepare(tmp_path / "app", lines, {}))
