@@ -12,6 +12,8 @@ from tests.e2e.lab import Lab, eventually
 API = "faultlab.dev/v1alpha1"
 NAME = "demo"
 LOAD_PORT = 8089
+BRISK = 400
+"""Operations a second, for tests that wait for a number of them."""
 
 LOAD: dict[str, Any] = {
     "apiVersion": API,
@@ -20,7 +22,6 @@ LOAD: dict[str, Any] = {
     "spec": {
         "system": {"kind": "RaftCluster", "name": NAME},
         "users": 12,
-        "arrival": {"mode": "constantRate", "operationsPerSecond": 150},
         "mix": {"read": 40, "write": 35, "cas": 10, "append": 10, "incr": 5},
         "keys": {"count": 25},
         "record": True,
@@ -37,14 +38,9 @@ def cluster(**spec: Any) -> dict[str, Any]:
     }
 
 
-def apply(lab: Lab, namespace: str, folder: Path, document: dict[str, Any]) -> None:
-    applied = lab.apply(folder, namespace, document)
-    assert applied.returncode == 0, applied.stderr
-
-
-def start(lab: Lab, namespace: str, folder: Path, **spec: Any) -> None:
+def start(lab: Lab, namespace: str, **spec: Any) -> None:
     """Makes the cluster and waits until it serves."""
-    apply(lab, namespace, folder, cluster(**spec))
+    lab.put(namespace, cluster(**spec))
     eventually("the cluster is Ready", lambda: lab.holds("raft", NAME, "Ready", namespace), 60)
     eventually("its rollout is done", lambda: lab.holds("raft", NAME, "RolledOut", namespace), 10)
 
@@ -119,9 +115,10 @@ def events(lab: Lab, namespace: str, reason: str = "") -> list[str]:
     return [event["message"] for event in found if event["reason"] == reason]
 
 
-def begin_load(lab: Lab, namespace: str, folder: Path) -> None:
+def begin_load(lab: Lab, namespace: str, operations_per_second: int = 150) -> None:
     """Starts clients whose every operation is recorded, and waits until they have been served."""
-    apply(lab, namespace, folder, LOAD)
+    arrival = {"mode": "constantRate", "operationsPerSecond": operations_per_second}
+    lab.put(namespace, LOAD | {"spec": LOAD["spec"] | {"arrival": arrival}})
     running = lambda: lab.status_of("loadtest", NAME, namespace).get("phase") == "Running"  # noqa: E731
     eventually("the load runs", running, 60)
     eventually("it has written", lambda: load_status(lab, namespace)["ok"] > 300, 30)

@@ -5,14 +5,43 @@ import secrets
 import signal
 import socket
 from collections.abc import Iterator
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.embedded_lab import EmbeddedLab
 from tests.e2e.kind_lab import KindLab
-from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, Lab
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, NEEDS_A_CORE, Lab
 from tests.e2e.outcomes import pytest_terminal_summary as pytest_terminal_summary
+from tests.support.cpu_share import can_share_cpu, double_cpu_share
+
+LONGEST = ("test_scenarios.py", "test_nemesis.py", "test_added_system.py", "test_shop.py")
+SHORTEST = ("test_deletions.py", "test_kubectl.py", "test_refusals.py")
+"""The modules whose tests take longest come first and these last, so that all workers end together."""
+
+
+def pytest_xdist_auto_num_workers() -> int:
+    """Each worker has a world. Two cores carry a third one only if no world can starve the others."""
+    return 3 if len(os.sched_getaffinity(0)) > 2 or can_share_cpu() else 2
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    def place(item: pytest.Item) -> int:
+        if item.path.parent != Path(__file__).parent:
+            return 0
+        if item.path.name in LONGEST:
+            return LONGEST.index(item.path.name) - len(LONGEST)
+        return 1 if item.path.name in SHORTEST else 0
+
+    items.sort(key=place)
+
+
+@pytest.fixture(autouse=True)
+def _cpu_share(request: pytest.FixtureRequest) -> Iterator[None]:
+    needs_a_core = NEEDS_A_CORE.mark in request.node.iter_markers()
+    with double_cpu_share() if needs_a_core else nullcontext():
+        yield
 
 
 @pytest.fixture(scope="session")

@@ -17,11 +17,18 @@ from faultlab_embedded import world
 from tests.e2e.lab import EFFECTS, Lab, eventually, plain_environment
 
 LIST_TABLES = """
+import ctypes, os, sys
 from pyroute2.nftables.main import NFTables
-with NFTables(nfgen_family=0) as nft:
-    for table in nft.get_tables():
-        print(table.get_attr("NFTA_TABLE_NAME"))
+CLONE_NEWNET = 0x40000000
+libc = ctypes.CDLL(None, use_errno=True)
+for descriptor in sys.argv[1:]:
+    if libc.setns(int(descriptor), CLONE_NEWNET):
+        sys.exit(f"setns: {os.strerror(ctypes.get_errno())}")
+    with NFTables(nfgen_family=0) as nft:
+        for table in nft.get_tables():
+            print(os.readlink(f"/proc/self/fd/{descriptor}"), table.get_attr("NFTA_TABLE_NAME"))
 """
+"""Given descriptors of network namespaces, prints `NETNS TABLE` for each of their tables."""
 LIST_CUTS = """
 from faultlab_chaos.agent.namespaces import NetworkNamespace
 from faultlab_chaos.injectors.partition.tables import Partitions
@@ -41,6 +48,7 @@ class EmbeddedLab(Lab):
         environment.pop("KUBECONFIG", None)
         super().__init__(environment)
         self.home = home
+        self._clients: dict[int, Kube] = {}
 
     def cluster_options(self) -> list[str]:
         return []
@@ -51,7 +59,10 @@ class EmbeddedLab(Lab):
         return found
 
     def kube(self) -> Kube:
-        return connect(Path(self.info().kubeconfig), None)
+        info = self.info()
+        if info.pid not in self._clients:  # A world that was started again has another address.
+            self._clients[info.pid] = connect(Path(info.kubeconfig), None)
+        return self._clients[info.pid]
 
     def kill_operator(self) -> None:
         os.kill(self.pid_of("faultlab-operator"), signal.SIGKILL)
@@ -117,37 +128,46 @@ class EmbeddedLab(Lab):
         processes = [f"/proc/{pid}" for pid in self.descendants()]
         command = ["sh", "-c", EFFECTS, "sh", pod["status"]["podIP"], *processes]
         process, *found = subprocess.check_output(command, text=True, timeout=20).split()
-        cut = self._tables_at(int(Path(process).name), LIST_CUTS)
+        cut = "faultlab-" in self._run_in_network_of(int(Path(process).name), LIST_CUTS)
         return {*filter(str.isalpha, found), *(["cut"] if cut else [])}
 
     def tables(self) -> list[str]:
-        found = []
-        seen = network_namespaces([self.info().pid])
-        for pid in self.descendants():
-            fresh = network_namespaces([pid]) - seen
-            if fresh:
-                seen |= fresh
-                found += [f"{next(iter(fresh))} {name}" for name in self._tables_at(pid)]
-        return found
+        supervisor = self.info().pid
+        held = hold_network_namespaces(self.descendants())
+        try:
+            outer = network_namespaces([supervisor])
+            of_pods = [descriptor for name, descriptor in held.items() if name not in outer]
+            listed = self._run_with_the_worlds_rights([], LIST_TABLES, of_pods)
+        finally:
+            for descriptor in held.values():
+                os.close(descriptor)
+        assert listed.returncode == 0, listed.stderr
+        return [line for line in listed.stdout.splitlines() if " faultlab-" in line]
 
-    def _tables_at(self, pid: int, script: str = LIST_TABLES) -> list[str]:
+    def _run_in_network_of(self, pid: int, script: str) -> str:
+        """Returns what the script prints; nothing if the process has ended."""
+        ended = self._run_with_the_worlds_rights(["-t", str(pid), "-n"], script, [])
+        assert ended.returncode == 0 or not alive([pid]), ended.stderr
+        return ended.stdout
+
+    def _run_with_the_worlds_rights(
+        self, enter: list[str], script: str, descriptors: list[int]
+    ) -> subprocess.CompletedProcess[str]:
+        """`enter` are options of nsenter. The script inherits `descriptors`, and gets them as arguments."""
         # The world's user namespace owns every pod's network. A container with runAsUser is in a nested
         # one, from which that network cannot be entered.
         owner = f"/proc/{self.info().pid}/ns/user"
-        user = (
-            []
-            if os.path.samefile(owner, "/proc/self/ns/user")
-            else [f"--user={owner}", "--preserve-credentials"]
-        )
-        listed = subprocess.run(
-            ["nsenter", "-t", str(pid), *user, "-n", sys.executable, "-c", script],
+        if not os.path.samefile(owner, "/proc/self/ns/user"):
+            enter = [*enter, f"--user={owner}", "--preserve-credentials"]
+        python = [sys.executable, "-c", script, *map(str, descriptors)]
+        return subprocess.run(
+            ["nsenter", *enter, *python] if enter else python,
+            pass_fds=descriptors,
             capture_output=True,
             text=True,
             timeout=20,
             check=False,
         )
-        assert listed.returncode == 0 or not alive([pid]), listed.stderr
-        return [name for name in listed.stdout.split() if name.startswith("faultlab-")]
 
     def processes(self) -> list[int]:
         """Every process of this world that this machine shows, by its home in the environment."""

@@ -24,12 +24,13 @@ class KindLab(Lab):
     def __init__(self, context: str) -> None:
         super().__init__(plain_environment())
         self.context = context
+        self._kube = connect(None, context)
 
     def cluster_options(self) -> list[str]:
         return ["--context", self.context]
 
     def kube(self) -> Kube:
-        return connect(None, self.context)
+        return self._kube
 
     def kubectl(self, *arguments: str, timeout_s: float = 60, check: bool = True) -> str:
         """Standard output of kubectl; raises with what it said where it failed."""

@@ -12,9 +12,10 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any, TypeVar
 
+import pytest
 import yaml
 
-from faultlab_cli.cluster.kube import Kube, pod_proxy
+from faultlab_cli.cluster.kube import Kube, Resource, pod_proxy
 from faultlab_cli.errors import CliError
 
 from tests.support import ROOT
@@ -42,6 +43,10 @@ true
 """
 """Given a member's IPv4 address and directories in /proc, prints its processes and what affects them."""
 
+NEEDS_A_CORE = pytest.mark.xdist_group("needs a core")
+"""For tests that fail without CPU in time, as a starved run is Inconclusive. One worker runs them all, one
+after the other, and gets half of the machine's CPU for them. Other tests only take longer."""
+
 T = TypeVar("T")
 
 
@@ -61,10 +66,12 @@ class Lab(ABC):
     def __init__(self, environment: dict[str, str]) -> None:
         self.environment = environment
         """Of every command."""
+        self._resources: dict[str, Resource] = {}
         self._going: list[str] = []
 
     @abstractmethod
-    def kube(self) -> Kube: ...
+    def kube(self) -> Kube:
+        """Returns the world's one client. Tests poll, and a new client would connect and discover anew."""
 
     @abstractmethod
     def cluster_options(self) -> list[str]:
@@ -151,14 +158,19 @@ class Lab(ABC):
         return ended.returncode, json.loads(verdict.read_text()) if verdict.exists() else {}
 
     def object(self, kind: str, name: str, namespace: str = NAMESPACE) -> dict[str, Any] | None:
-        kube = self.kube()
-        return kube.find(kube.resource(kind).path(namespace, name))
+        return self.kube().find(self._resource(kind).path(namespace, name))
 
     def objects(self, kind: str, namespace: str, selector: str = "") -> list[dict[str, Any]]:
-        kube = self.kube()
-        found = kube.get(kube.resource(kind).path(namespace), params={"labelSelector": selector})
+        found = self.kube().get(self._resource(kind).path(namespace), params={"labelSelector": selector})
         items: list[dict[str, Any]] = found["items"]
         return items
+
+    def _resource(self, kind: str) -> Resource:
+        """Remembers each kind that was found. One that was not may still be installed later."""
+        if kind not in self._resources:
+            self.kube().forget_kinds()
+            self._resources[kind] = self.kube().resource(kind)
+        return self._resources[kind]
 
     def status_of(self, kind: str, name: str, namespace: str = NAMESPACE) -> dict[str, Any]:
         found = self.object(kind, name, namespace)
@@ -190,6 +202,11 @@ class Lab(ABC):
         file = folder / "manifest.yaml"
         file.write_text(yaml.safe_dump_all(documents))
         return self.faultlab("apply", "-f", str(file), "-n", namespace)
+
+    def put(self, namespace: str, *documents: dict[str, Any]) -> None:
+        """Applies the documents as `faultlab apply` does, without starting a command. Raises CliError."""
+        for document in documents:
+            self.kube().apply(document, namespace)
 
     def make_namespace(self, name: str, labels: dict[str, str]) -> None:
         document = {

@@ -47,6 +47,7 @@ def _deploy(lab: KindLab, namespace: str, tmp_path: Path) -> str:
     return str(lab.status_of("raft", "kept", namespace)["leader"])
 
 
+@pytest.mark.shares_cluster
 def test_whoever_has_the_pages_link_cuts_the_leader_off(
     kind_lab: KindLab, namespace: str, tmp_path: Path
 ) -> None:
@@ -136,6 +137,7 @@ def test_the_chart_says_that_it_works(kind_lab: KindLab) -> None:
     assert "Succeeded" in _helm(kind_lab, "test", "faultlab", "--timeout", "90s")
 
 
+@pytest.mark.shares_cluster
 def test_members_that_are_cut_off_or_paused_for_long_are_not_restarted(
     kind_lab: KindLab, namespace: str, tmp_path: Path
 ) -> None:
@@ -155,6 +157,7 @@ def test_members_that_are_cut_off_or_paused_for_long_are_not_restarted(
     assert {each["restartCount"] for pod in pods for each in pod["status"]["containerStatuses"]} == {0}
 
 
+@pytest.mark.shares_cluster
 def test_a_fault_reaches_another_namespace_only_if_its_author_may_create_it_there(
     kind_lab: KindLab, namespace: str, tmp_path: Path
 ) -> None:

@@ -39,14 +39,12 @@ CUT = {
 }
 
 
-def _stand_up(lab: Lab, namespace: str, tmp_path: Path) -> None:
+def _stand_up(lab: Lab, namespace: str) -> None:
     """A cluster under load with its leader cut off, and no other cut anywhere."""
     eventually("earlier cuts are gone", lambda: not lab.tables(), GONE_WITHIN_S)
-    applied = lab.apply(tmp_path, namespace, CLUSTER, LOAD)
-    assert applied.returncode == 0, applied.stderr
+    lab.put(namespace, CLUSTER, LOAD)
     eventually("the cluster is Ready", lambda: lab.holds("raft", "doomed", "Ready", namespace), 60)
-    applied = lab.apply(tmp_path, namespace, CUT)
-    assert applied.returncode == 0, applied.stderr
+    lab.put(namespace, CUT)
     observed = lambda: lab.holds("networkpartition", "doomed", "EffectObserved", namespace)  # noqa: E731
     eventually("the cut is proven", observed, 10)
     assert lab.tables(), "the cut is in no pod's network: this test would see nothing"
@@ -68,9 +66,9 @@ def _delete(lab: Lab, namespace: str, kind: str) -> None:
     ids="-".join,
 )
 def test_a_standing_faults_parts_can_be_deleted_in_any_order(
-    world_lab: Lab, namespace: str, tmp_path: Path, order: tuple[str, ...]
+    world_lab: Lab, namespace: str, order: tuple[str, ...]
 ) -> None:
-    _stand_up(world_lab, namespace, tmp_path)
+    _stand_up(world_lab, namespace)
     for kind in order:
         _delete(world_lab, namespace, kind)
     eventually("no pod is left", lambda: not world_lab.objects("pods", namespace), GONE_WITHIN_S)
@@ -79,13 +77,11 @@ def test_a_standing_faults_parts_can_be_deleted_in_any_order(
 
 @pytest.mark.parametrize("with_operator", [True, False], ids=["", "while the operator is away"])
 @pytest.mark.extended
-def test_a_namespace_is_deleted_with_all_its_contents(
-    world_lab: Lab, tmp_path: Path, with_operator: bool
-) -> None:
+def test_a_namespace_is_deleted_with_all_its_contents(world_lab: Lab, with_operator: bool) -> None:
     namespace = f"t-goes-with-all-{'watched' if with_operator else 'alone'}"
     world_lab.make_namespace(namespace, CHAOS_NAMESPACE_LABELS)
     try:
-        _stand_up(world_lab, namespace, tmp_path)
+        _stand_up(world_lab, namespace)
         if with_operator:
             _delete_namespace_in_time(world_lab, namespace)
         else:

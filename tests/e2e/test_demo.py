@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.lab import ROOT, Lab
+from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab
 from tests.e2e.proof import assert_story_is_true, passes
 
 pytestmark = pytest.mark.e2e
@@ -20,6 +20,7 @@ EVIDENCE = {
 """Of these checks at least one must have failed, for the run to have failed for the right reason."""
 
 
+@NEEDS_A_CORE
 @pytest.mark.smoke
 @pytest.mark.root
 def test_the_demo_ends_in_pass_with_proof(world_lab: Lab, tmp_path: Path) -> None:

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,7 +11,7 @@ from tests.e2e import clusters
 from tests.e2e.embedded_lab import EmbeddedLab
 from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.extended]
+pytestmark = [pytest.mark.e2e, pytest.mark.extended, pytest.mark.xdist_group("disk and stress")]
 NAMESPACE = "t-disk-and-stress"
 
 
@@ -21,20 +20,20 @@ def demo(world_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[L
     folder = tmp_path_factory.mktemp("demo")
     world_lab.make_namespace(NAMESPACE, CHAOS_NAMESPACE_LABELS)
     try:
-        clusters.start(world_lab, NAMESPACE, folder, replicas=3)
-        clusters.begin_load(world_lab, NAMESPACE, folder)
+        clusters.start(world_lab, NAMESPACE, replicas=3)
+        clusters.begin_load(world_lab, NAMESPACE)
         yield world_lab
         clusters.assert_nothing_was_lost(world_lab, NAMESPACE, folder, acknowledged=10)
     finally:
         world_lab.delete_namespace(NAMESPACE)
 
 
-def run(lab: Lab, folder: Path, example: str, **spec: Any) -> dict[str, Any]:
+def run(lab: Lab, example: str, **spec: Any) -> dict[str, Any]:
     """Returns the status of the example once it has healed or was refused."""
     fault = yaml.safe_load((ROOT / "chaos" / "faults" / f"{example}.yaml").read_text())
     fault["spec"] |= {"duration": "3s", **spec}
     eventually("all members serve", lambda: clusters.is_settled(lab, NAMESPACE, 3), 60)
-    clusters.apply(lab, NAMESPACE, folder, fault)
+    lab.put(NAMESPACE, fault)
 
     def final() -> dict[str, Any] | None:
         status = lab.status_of(fault["kind"], example, NAMESPACE)
@@ -45,8 +44,8 @@ def run(lab: Lab, folder: Path, example: str, **spec: Any) -> dict[str, Any]:
     return eventually("the fault is over", final)
 
 
-def test_a_kill_at_a_moment_is_dated_by_that_moment(demo: Lab, tmp_path: Path) -> None:
-    status = run(demo, tmp_path, "kill-at-a-moment", duration="4s")
+def test_a_kill_at_a_moment_is_dated_by_that_moment(demo: Lab) -> None:
+    status = run(demo, "kill-at-a-moment", duration="4s")
     assert status.get("observedAt"), status
     assert [each["name"] for each in status["onsets"]] == status["targets"]
     assert not status.get("restarts")
@@ -60,14 +59,14 @@ def test_a_kill_at_a_moment_is_dated_by_that_moment(demo: Lab, tmp_path: Path) -
         ("stress-descriptors", r" [1-9][\d,]* calls? failed with EMFILE"),
     ],
 )
-def test_the_effect_is_proven_and_measured(demo: Lab, tmp_path: Path, example: str, measured: str) -> None:
-    status = run(demo, tmp_path, example)
+def test_the_effect_is_proven_and_measured(demo: Lab, example: str, measured: str) -> None:
+    status = run(demo, example)
     assert status.get("observedAt"), status
     assert re.search(measured, status["measured"])
 
 
-def test_memory_is_taken_only_where_limits_hold(demo: Lab, tmp_path: Path) -> None:
-    status = run(demo, tmp_path, "stress-memory")
+def test_memory_is_taken_only_where_limits_hold(demo: Lab) -> None:
+    status = run(demo, "stress-memory")
     if isinstance(demo, EmbeddedLab):
         assert (status["state"], status["reason"]) == ("Refused", "NodeCannot")
     else:
@@ -77,12 +76,12 @@ def test_memory_is_taken_only_where_limits_hold(demo: Lab, tmp_path: Path) -> No
 
 @pytest.mark.soak
 @pytest.mark.parametrize("example", ["disk-lose-unsynced", "disk-error", "disk-full"])
-def test_a_failing_disk_is_proven_and_healed(demo: Lab, tmp_path: Path, example: str) -> None:
-    status = run(demo, tmp_path, example)
+def test_a_failing_disk_is_proven_and_healed(demo: Lab, example: str) -> None:
+    status = run(demo, example)
     assert status.get("observedAt"), status
     assert status.get("healVerifiedAt"), status
 
 
-def test_flipped_bits_are_listed_after_the_heal(demo: Lab, tmp_path: Path) -> None:
-    status = run(demo, tmp_path, "disk-flip-bits", duration="2s")
+def test_flipped_bits_are_listed_after_the_heal(demo: Lab) -> None:
+    status = run(demo, "disk-flip-bits", duration="2s")
     assert [each["path"].endswith(".wal") for each in status["damage"]] == [True] * 3

@@ -19,7 +19,7 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS
 
 from tests.e2e import clusters
-from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, SYSTEM_NAMESPACE, Lab, eventually
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, NEEDS_A_CORE, ROOT, SYSTEM_NAMESPACE, Lab, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(420)]
 NAMESPACE = "t-guarantees"
@@ -112,21 +112,22 @@ class Cluster:
 
 
 @pytest.fixture
-def demo(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Cluster]:
+def demo(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """Embedded, each test has its own world: repeated kills would add up to minutes of restart back-off."""
     on_kind = request.config.getoption("--world") == "kind"
     lab = request.getfixturevalue("world_lab" if on_kind else "own_lab")
     assert on_kind or lab.faultlab("up").returncode == 0
     lab.make_namespace(NAMESPACE, CHAOS_NAMESPACE_LABELS)
     try:
-        clusters.start(lab, NAMESPACE, tmp_path)
-        clusters.begin_load(lab, NAMESPACE, tmp_path)
+        clusters.start(lab, NAMESPACE)
+        clusters.begin_load(lab, NAMESPACE)
         yield Cluster(lab)
     finally:
         if on_kind:
             lab.delete_namespace(NAMESPACE, 120)
 
 
+@NEEDS_A_CORE
 @pytest.mark.parametrize(
     "failing",
     [

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.embedded_lab import EmbeddedLab, alive, hold_network_namespaces, network_namespaces
-from tests.e2e.lab import ROOT, eventually
+from tests.e2e.lab import NEEDS_A_CORE, ROOT, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded]
 LONG = ROOT / "tests" / "e2e" / "scenarios" / "long.yaml"
@@ -45,6 +45,7 @@ class Leftovers:
         eventually("nothing with its home is left", lambda: not self._lab.processes(), within_s)
 
 
+@NEEDS_A_CORE
 @pytest.mark.parametrize("when", ["while the world starts", "during the fault"])
 def test_ctrl_c_cleans_up_within_five_seconds(own_lab: EmbeddedLab, tmp_path: Path, when: str) -> None:
     process = own_lab.begin("run", str(LONG), "--out", str(tmp_path / "out"))

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.embedded_lab import EmbeddedLab
+from tests.e2e.lab import NEEDS_A_CORE
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded]
 QUICK = Path(__file__).parent / "scenarios" / "quick.yaml"
@@ -26,6 +27,7 @@ def ipv6_lab(tmp_path: Path) -> Iterator[EmbeddedLab]:
         lab.faultlab("down", "--purge")
 
 
+@NEEDS_A_CORE
 @pytest.mark.extended
 def test_a_leader_is_cut_off_under_load_and_the_run_passes_with_ipv6_alone(
     ipv6_lab: EmbeddedLab, tmp_path: Path

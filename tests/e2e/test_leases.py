@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.lab import ROOT, Lab, eventually
+from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab, eventually
 
 pytestmark = pytest.mark.e2e
 LONG = ROOT / "tests" / "e2e" / "scenarios" / "long.yaml"
@@ -21,7 +21,7 @@ SURELY_LEFT_S = LEASE_S - 1.0 - 0.1
 """Of a lease that is renewed every second."""
 
 
-def _cut(duration: str) -> dict[str, Any]:
+def _cut(duration: str, **spec: Any) -> dict[str, Any]:
     return {
         "apiVersion": "faultlab.dev/v1alpha1",
         "kind": "NetworkPartition",
@@ -30,21 +30,17 @@ def _cut(duration: str) -> dict[str, Any]:
             "selector": {"system": {"kind": "RaftCluster", "name": "held"}},
             "topology": {"type": "isolate", "with": {"role": "leader"}},
             "duration": duration,
+            **spec,
         },
     }
 
 
-def _apply(lab: Lab, namespace: str, tmp_path: Path, document: dict[str, Any]) -> None:
-    applied = lab.apply(tmp_path, namespace, document)
-    assert applied.returncode == 0, applied.stderr
-
-
-def _begin_cut(lab: Lab, namespace: str, tmp_path: Path, duration: str) -> str:
+def _begin_cut(lab: Lab, namespace: str, duration: str) -> str:
     """A cluster whose leader is cut off, proven; returns the leader's name."""
-    _apply(lab, namespace, tmp_path, CLUSTER)
+    lab.put(namespace, CLUSTER)
     eventually("the cluster is Ready", lambda: lab.holds("raft", "held", "Ready", namespace), 60)
     leader = eventually("a leader", lambda: lab.status_of("raft", "held", namespace).get("leader"))
-    _apply(lab, namespace, tmp_path, _cut(duration))
+    lab.put(namespace, _cut(duration))
     observed = lambda: lab.holds("networkpartition", "cut", "EffectObserved", namespace)  # noqa: E731
     eventually("the cut is proven", observed, 10)
     eventually("the leader steps down", lambda: _alone(lab, leader, namespace), 10)
@@ -68,10 +64,8 @@ def _assert_stays_alone(lab: Lab, member: str, namespace: str, for_s: float) -> 
         time.sleep(0.1)
 
 
-def test_a_dead_operators_cut_heals_within_its_lease_and_one_second(
-    world_lab: Lab, namespace: str, tmp_path: Path
-) -> None:
-    leader = _begin_cut(world_lab, namespace, tmp_path, "60s")
+def test_a_dead_operators_cut_heals_within_its_lease_and_one_second(world_lab: Lab, namespace: str) -> None:
+    leader = _begin_cut(world_lab, namespace, "60s")
     with world_lab.operator_away():
         away = time.monotonic()
         eventually("the member hears the others", lambda: _joined(world_lab, leader, namespace), 10)
@@ -87,7 +81,8 @@ def test_a_dead_operators_cut_heals_within_its_lease_and_one_second(
 def test_a_scenario_whose_operator_was_away_ends_inconclusive_and_says_so(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
-    run = world_lab.begin("run", str(LONG), "-n", namespace, "--out", str(tmp_path / "out"))
+    shorter = "--set=timeline.0.fault.spec.duration=10s"
+    run = world_lab.begin("run", str(LONG), "-n", namespace, "--out", str(tmp_path / "out"), shorter)
     try:
         eventually(
             "the cut is proven",
@@ -104,25 +99,25 @@ def test_a_scenario_whose_operator_was_away_ends_inconclusive_and_says_so(
     assert "interrupted" in output.lower()
 
 
+@NEEDS_A_CORE
 @pytest.mark.embedded
-def test_an_agent_killed_and_started_at_once_never_loses_the_cut(
-    world_lab: Lab, namespace: str, tmp_path: Path
-) -> None:
-    leader = _begin_cut(world_lab, namespace, tmp_path, "60s")
+def test_an_agent_killed_and_started_at_once_never_loses_the_cut(world_lab: Lab, namespace: str) -> None:
+    leader = _begin_cut(world_lab, namespace, "60s")
     world_lab.kill_agent(leader, namespace)
     _assert_stays_alone(world_lab, leader, namespace, LEASE_S + 2)
 
 
 @pytest.mark.extended
 def test_a_killed_agents_cut_is_active_until_its_lease_and_its_successor_takes_it_up(
-    world_lab: Lab, namespace: str, tmp_path: Path
+    world_lab: Lab, namespace: str
 ) -> None:
-    leader = _begin_cut(world_lab, namespace, tmp_path, "30s")
+    leader = _begin_cut(world_lab, namespace, "30s")
     cut = time.monotonic()
     world_lab.kill_agent(leader, namespace)
     _assert_stays_alone(world_lab, leader, namespace, cut + SURELY_LEFT_S - time.monotonic())
     _await_held(world_lab, leader, namespace, for_s=LEASE_S + 1, within_s=25)
     assert time.monotonic() - cut < 28, "too slow to tell whether it was taken up or never lost"
+    world_lab.put(namespace, _cut("30s", paused=True))
     healed = lambda: world_lab.holds("networkpartition", "cut", "HealVerified", namespace)  # noqa: E731
     eventually("the heal is proven", healed, 30)
     eventually("the member hears the others", lambda: _joined(world_lab, leader, namespace), 5)
@@ -144,10 +139,8 @@ def _await_held(lab: Lab, member: str, namespace: str, *, for_s: float, within_s
 
 
 @pytest.mark.extended
-def test_an_unreachable_agent_is_reported_and_nothing_stays_cut(
-    world_lab: Lab, namespace: str, tmp_path: Path
-) -> None:
-    leader = _begin_cut(world_lab, namespace, tmp_path, "40s")
+def test_an_unreachable_agent_is_reported_and_nothing_stays_cut(world_lab: Lab, namespace: str) -> None:
+    leader = _begin_cut(world_lab, namespace, "15s")
     with world_lab.agent_frozen(leader, namespace):
         frozen = time.monotonic()
         eventually("the member hears the others", lambda: _joined(world_lab, leader, namespace), 10)
@@ -165,10 +158,9 @@ def _ended(lab: Lab, namespace: str) -> bool:
     return lab.condition("networkpartition", "cut", "HealVerified", namespace) is not None
 
 
-def test_a_deleted_pods_successor_is_put_under_the_same_cut(
-    world_lab: Lab, namespace: str, tmp_path: Path
-) -> None:
-    leader = _begin_cut(world_lab, namespace, tmp_path, "15s")
+@NEEDS_A_CORE
+def test_a_deleted_pods_successor_is_put_under_the_same_cut(world_lab: Lab, namespace: str) -> None:
+    leader = _begin_cut(world_lab, namespace, "60s")
     before = world_lab.object("pod", leader, namespace)
     assert before is not None
     world_lab.kube().delete(f"/api/v1/namespaces/{namespace}/pods/{leader}")
@@ -187,11 +179,12 @@ def test_a_deleted_pods_successor_is_put_under_the_same_cut(
         if now > covered:
             assert _alone(world_lab, leader, namespace), "it is not under the cut within 2 s"
         time.sleep(0.1)
+    world_lab.kube().delete(f"/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/networkpartitions/cut")
     eventually("it joins after the heal", lambda: _joined(world_lab, leader, namespace), 25)
 
 
-def test_a_deleted_partition_heals_at_once(world_lab: Lab, namespace: str, tmp_path: Path) -> None:
-    leader = _begin_cut(world_lab, namespace, tmp_path, "60s")
+def test_a_deleted_partition_heals_at_once(world_lab: Lab, namespace: str) -> None:
+    leader = _begin_cut(world_lab, namespace, "60s")
     deleted = world_lab.faultlab("delete", "networkpartition", "cut", "-n", namespace)
     assert deleted.returncode == 0, deleted.stderr
     eventually("the member hears the others", lambda: _joined(world_lab, leader, namespace), 2.5)

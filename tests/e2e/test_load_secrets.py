@@ -8,7 +8,7 @@ import yaml
 
 from tests.e2e.lab import Lab, eventually
 
-pytestmark = [pytest.mark.e2e, pytest.mark.smoke, pytest.mark.timeout(420)]
+pytestmark = [pytest.mark.e2e, pytest.mark.smoke, pytest.mark.shares_cluster, pytest.mark.timeout(420)]
 SERVICE = Path(__file__).parent / "scenarios" / "frozen-service.yaml"
 ENABLED = {"faultlab.dev/load": "enabled"}
 CODE = """

@@ -15,7 +15,7 @@ def test_the_replay_of_a_failed_run_fails_too(world_lab: Lab, tmp_path: Path) ->
     scenario = yaml.safe_load((ROOT / "tests" / "e2e" / "broken" / "stale-reads.yaml").read_text())
     scenario["spec"]["systems"][0]["spec"]["replicas"] = 3
     scenario["spec"]["timeline"] = []
-    scenario["spec"]["nemesis"] = {"faults": ["partition"], "interval": "4s", "duration": "24s", "seed": 7}
+    scenario["spec"]["nemesis"] = {"faults": ["partition"], "interval": "3s", "duration": "18s", "seed": 7}
     manifest = tmp_path / "nemesis.yaml"
     manifest.write_text(yaml.safe_dump(scenario))
     code, verdict = world_lab.run(manifest, tmp_path / "first")

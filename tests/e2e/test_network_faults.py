@@ -12,7 +12,7 @@ from tests.e2e import clusters
 from tests.e2e.kind_lab import KindLab
 from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, Lab, eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.xdist_group("network faults")]
 NAMESPACE = "t-network-faults"
 FIRST, SECOND = {"members": ["demo-0"]}, {"members": ["demo-1"]}
 EDGE = {"of": FIRST, "towards": SECOND}
@@ -20,11 +20,11 @@ TO_SECOND = {"target": {"mode": "all", "selector": {"pods": {NAMESPACE: ["demo-1
 
 
 @pytest.fixture(scope="module")
-def demo(world_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+def demo(world_lab: Lab) -> Iterator[Lab]:
     world_lab.make_namespace(NAMESPACE, CHAOS_NAMESPACE_LABELS)
     try:
-        clusters.start(world_lab, NAMESPACE, tmp_path_factory.mktemp("demo"), replicas=3)
-        clusters.begin_load(world_lab, NAMESPACE, tmp_path_factory.mktemp("load"))
+        clusters.start(world_lab, NAMESPACE, replicas=3)
+        clusters.begin_load(world_lab, NAMESPACE)
         yield world_lab
     finally:
         world_lab.begin_to_delete_namespace(NAMESPACE)

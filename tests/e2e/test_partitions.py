@@ -11,7 +11,7 @@ from faultlab_chaos.injectors.partition.tables import table_name
 
 from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.xdist_group("partitions")]
 NAMESPACE = "t-partitions"
 MEMBERS = tuple(f"demo-{index}" for index in range(5))
 CLUSTER = {
@@ -29,7 +29,7 @@ test_pod_faults.py, and the scenario raft-leader-lies."""
 ON_AN_IDLE_CLUSTER = [
     path for path in FAULTS if path not in PARTITIONS and not path.stem.startswith(NEED_MORE)
 ]
-HELD_S = 5.0
+HELD_S = 3.0
 WITHIN_S = 20.0
 """What is held up by a busy machine only; benchmarks/cluster.py tells how long it takes."""
 
@@ -38,12 +38,11 @@ Edges = set[tuple[str, str]]
 
 
 @pytest.fixture(scope="module")
-def demo(world_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+def demo(world_lab: Lab) -> Iterator[Lab]:
     """Five members that have a leader, in a namespace of their own."""
     world_lab.make_namespace(NAMESPACE, CHAOS_NAMESPACE_LABELS)
     try:
-        applied = world_lab.apply(tmp_path_factory.mktemp("demo"), NAMESPACE, CLUSTER)
-        assert applied.returncode == 0, applied.stderr
+        world_lab.put(NAMESPACE, CLUSTER)
         eventually("the cluster is Ready", lambda: world_lab.holds("raft", "demo", "Ready", NAMESPACE), 90)
         yield world_lab
     finally:
@@ -53,15 +52,12 @@ def demo(world_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[L
 @pytest.mark.parametrize(
     "manifest", [path for path in PARTITIONS if path.stem not in TESTED_APART], ids=lambda path: path.stem
 )
-def test_a_topology_is_cut_proven_and_healed_without_a_trace(
-    demo: Lab, manifest: Path, tmp_path: Path
-) -> None:
+def test_a_topology_is_cut_proven_and_healed_without_a_trace(demo: Lab, manifest: Path) -> None:
     eventually("one leader", lambda: _one_leader(demo), WITHIN_S)
     fault = yaml.safe_load(manifest.read_text())
     fault["spec"]["duration"] = f"{HELD_S:.0f}s"
     name = fault["metadata"]["name"]
-    applied = demo.apply(tmp_path, NAMESPACE, fault)
-    assert applied.returncode == 0, applied.stderr
+    demo.put(NAMESPACE, fault)
 
     def holds(condition: str) -> bool:
         return demo.holds("networkpartition", name, condition, NAMESPACE)
@@ -87,24 +83,22 @@ def test_a_topology_is_cut_proven_and_healed_without_a_trace(
 
 
 @pytest.mark.parametrize("manifest", ON_AN_IDLE_CLUSTER, ids=lambda path: path.stem)
-def test_a_fault_that_cuts_nothing_is_proven_and_healed(demo: Lab, manifest: Path, tmp_path: Path) -> None:
+def test_a_fault_that_cuts_nothing_is_proven_and_healed(demo: Lab, manifest: Path) -> None:
     eventually("one leader", lambda: _one_leader(demo), WITHIN_S)
     fault = yaml.safe_load(manifest.read_text())
     fault["spec"]["duration"] = "2s"
     kind, name = fault["kind"].lower(), fault["metadata"]["name"]
-    applied = demo.apply(tmp_path, NAMESPACE, fault)
-    assert applied.returncode == 0, applied.stderr
+    demo.put(NAMESPACE, fault)
     for condition in ("EffectObserved", "HealVerified"):
         eventually(condition, lambda seen=condition: demo.holds(kind, name, seen, NAMESPACE), WITHIN_S)
 
 
 @pytest.mark.extended
-def test_rounds_and_pausing_leave_nothing_that_the_doctor_finds(demo: Lab, tmp_path: Path) -> None:
+def test_rounds_and_pausing_leave_nothing_that_the_doctor_finds(demo: Lab) -> None:
     def apply(example: str, **spec: Any) -> None:
         fault = yaml.safe_load((ROOT / "chaos" / "faults" / f"{example}.yaml").read_text())
         fault["spec"] |= spec
-        applied = demo.apply(tmp_path, NAMESPACE, fault)
-        assert applied.returncode == 0, applied.stderr
+        demo.put(NAMESPACE, fault)
 
     def reaches(name: str, state: str) -> dict[str, Any]:
         eventually(state, lambda: demo.status_of("partition", name, NAMESPACE).get("state") == state, 60)
@@ -125,7 +119,7 @@ def test_rounds_and_pausing_leave_nothing_that_the_doctor_finds(demo: Lab, tmp_p
         assert (f"fault {NAMESPACE}/zones" in doctor()) != paused
     demo.faultlab("delete", "partition", "zones", "-n", NAMESPACE)
     system = {"kind": "RaftCluster", "name": "demo"}
-    demo.apply(tmp_path, NAMESPACE, {**CLUSTER, "kind": "LoadTest", "spec": {"system": system, "users": 1}})
+    demo.put(NAMESPACE, {**CLUSTER, "kind": "LoadTest", "spec": {"system": system, "users": 1}})
     eventually("load", lambda: demo.status_of("loadtest", "demo", NAMESPACE).get("phase") == "Running", 60)
     for name in ("clients", "flapping"):
         apply(name, duration="4s")

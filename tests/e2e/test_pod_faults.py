@@ -1,7 +1,6 @@
 """PodFault on real workloads: the pods go, their successors come, and other faults follow."""
 
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -163,15 +162,13 @@ def test_a_pod_without_a_controller_is_refused(shop: Lab) -> None:
     assert uids(shop, "bare")
 
 
-def test_the_examples_replace_members_of_the_labs_own_cluster(
-    world_lab: Lab, namespace: str, tmp_path: Path
-) -> None:
-    clusters.start(world_lab, namespace, tmp_path)
+def test_the_examples_replace_members_of_the_labs_own_cluster(world_lab: Lab, namespace: str) -> None:
+    clusters.start(world_lab, namespace)
     for example, count in (("pod-delete", 1), ("pod-evict", 3)):
         eventually("all members serve", lambda: clusters.is_settled(world_lab, namespace, 3), WITHIN_S)
         before = clusters.uids(world_lab, namespace)
         fault = yaml.safe_load((ROOT / "chaos" / "faults" / f"{example}.yaml").read_text())
-        clusters.apply(world_lab, namespace, tmp_path, fault)
+        world_lab.put(namespace, fault)
         status = ended(world_lab, example, namespace)
         assert status["state"] == "Healed", status
         after = clusters.uids(world_lab, namespace)

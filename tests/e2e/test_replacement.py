@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.clusters import (
+    BRISK,
     NAME,
     assert_nothing_was_lost,
     begin_load,
@@ -20,7 +21,6 @@ from tests.e2e.clusters import (
 from tests.e2e.lab import Lab, eventually
 
 pytestmark = pytest.mark.e2e
-LOST = "demo-1"
 REPLACED_WITHIN_S = 120
 """Some seconds where the machine has nothing else to do; a container's back-off on a cluster is 10 s."""
 ACKNOWLEDGED = 500
@@ -62,51 +62,50 @@ def _id_of(lab: Lab, namespace: str, member: str) -> str:
     return str(next(each["id"] for each in configuration["voters"] if each["name"] == member))
 
 
-def _is_replaced(lab: Lab, namespace: str) -> bool:
-    return is_settled(lab, namespace, 3) and _id_of(lab, namespace, LOST) != LOST
+def _damage_log(lab: Lab, namespace: str, member: str) -> None:
+    lab.in_volume(member, namespace, DAMAGE)
+    _delete_pod(lab, namespace, member)
 
 
-def _await_replacement(lab: Lab, namespace: str) -> None:
+def _await_replacement(lab: Lab, namespace: str, member: str) -> None:
+    def is_replaced() -> bool:
+        return is_settled(lab, namespace, 3) and _id_of(lab, namespace, member) != member
+
+    def is_announced() -> bool:
+        return any(f"new: {member}#" in text for text in events(lab, namespace, "MembershipChanged"))
+
     try:
-        eventually("it is a voter again", lambda: _is_replaced(lab, namespace), REPLACED_WITHIN_S)
+        eventually("it is a voter again", is_replaced, REPLACED_WITHIN_S)
     except AssertionError as error:
         raise AssertionError(f"{error}; {read_condition(lab, namespace, 'MembershipSettled')}") from error
+    eventually("the new member is in an Event", is_announced)
 
 
-@pytest.mark.parametrize("loss", ["an empty volume", "a damaged log"])
+@pytest.mark.timeout(300)
 def test_a_member_without_its_data_is_refused_and_replaced_and_nothing_is_lost(
-    world_lab: Lab, namespace: str, tmp_path: Path, loss: str
+    world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
-    start(world_lab, namespace, tmp_path)
+    """One member loses its volume. Once it is replaced, another finds its log damaged."""
+    start(world_lab, namespace)
     eventually("it has begun", lambda: holds_now(world_lab, namespace, "Initialized"), 10)
-    before = uids(world_lab, namespace)
-    begin_load(world_lab, namespace, tmp_path)
-    if loss == "an empty volume":
-        _lose_volume(world_lab, namespace, LOST)
-        why = "must not come back under this id"
-    else:
-        world_lab.in_volume(LOST, namespace, DAMAGE)
-        _delete_pod(world_lab, namespace, LOST)
-        why = "damaged"
-    _await_replacement(world_lab, namespace)
-    messages = events(world_lab, namespace, "Replacing")
-    assert any(why in text for text in messages), messages
-    eventually(
-        "the new member is in an Event",
-        lambda: any(f"new: {LOST}#" in text for text in events(world_lab, namespace, "MembershipChanged")),
-    )
-    after = uids(world_lab, namespace)
-    assert {name: after[name] for name in after if name != LOST} == {
-        name: before[name] for name in before if name != LOST
-    }, "nobody else was restarted"
-    more_load(world_lab, namespace, 600)
+    begin_load(world_lab, namespace, BRISK)
+    for member, lose_data, why in (
+        ("demo-1", _lose_volume, "must not come back under this id"),
+        ("demo-2", _damage_log, "damaged"),
+    ):
+        others = uids(world_lab, namespace)
+        del others[member]
+        lose_data(world_lab, namespace, member)
+        _await_replacement(world_lab, namespace, member)
+        messages = events(world_lab, namespace, "Replacing")
+        assert any(member in text and why in text for text in messages), messages
+        assert others.items() <= uids(world_lab, namespace).items(), "nobody else was restarted"
+        more_load(world_lab, namespace, 600)
     assert_nothing_was_lost(world_lab, namespace, tmp_path, ACKNOWLEDGED)
 
 
-def test_nobody_is_replaced_where_no_majority_is_left_to_decide_it(
-    world_lab: Lab, namespace: str, tmp_path: Path
-) -> None:
-    start(world_lab, namespace, tmp_path)
+def test_nobody_is_replaced_where_no_majority_is_left_to_decide_it(world_lab: Lab, namespace: str) -> None:
+    start(world_lab, namespace)
     eventually("it has begun", lambda: holds_now(world_lab, namespace, "Initialized"), 10)
     for member in ("demo-1", "demo-2"):
         world_lab.in_volume(member, namespace, DAMAGE)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.e2e.lab import ROOT, Lab, eventually
+from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab, eventually
 
 pytestmark = pytest.mark.e2e
 QUICK = ROOT / "tests" / "e2e" / "scenarios" / "quick.yaml"
@@ -15,19 +15,23 @@ NAME = "quick"
 FILES = {"events.ndjson", "history.ndjson", "report.html", "verdict.json"}
 
 
-def test_a_run_that_was_applied_is_reported_also_after_its_scenario_is_deleted(
+@NEEDS_A_CORE
+def test_an_applied_run_is_undisturbed_by_a_second_and_reported_also_after_its_scenario_is_deleted(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
+    def phase() -> str | None:
+        return world_lab.status_of("scenario", NAME, namespace).get("phase")
+
     scenario = yaml.safe_load(QUICK.read_text())
     assert world_lab.apply(tmp_path, namespace, scenario).returncode == 0
     early = world_lab.faultlab("report", NAME, "-n", namespace, "--no-open")
     assert early.returncode == 2
     assert "Traceback" not in early.stderr
-    eventually(
-        "the run is Done",
-        lambda: world_lab.status_of("scenario", NAME, namespace).get("phase") == "Done",
-        110,
-    )
+    eventually("the run is under way", lambda: phase() not in (None, "Pending"), 60)
+    second = world_lab.faultlab("run", str(QUICK), "-n", namespace, "--out", str(tmp_path / "refused"))
+    assert second.returncode == 2
+    assert "is running" in second.stderr
+    eventually("the run is Done", lambda: phase() == "Done", 110)
     verdict = _report(world_lab, namespace, tmp_path / "first")
     assert verdict["verdict"] == "Pass"
     deleted = world_lab.faultlab("delete", "scenario", NAME, "-n", namespace)

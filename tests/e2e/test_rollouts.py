@@ -10,8 +10,8 @@ from threading import Event, Thread
 import pytest
 
 from tests.e2e.clusters import (
+    BRISK,
     NAME,
-    apply,
     assert_nothing_was_lost,
     begin_load,
     claims,
@@ -90,13 +90,13 @@ def _watched(lab: Lab, namespace: str) -> Iterator[Seen]:
 def test_no_acknowledged_write_is_lost_over_a_rollout_under_load(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
-    start(world_lab, namespace, tmp_path, electionTimeout="500ms")
+    start(world_lab, namespace, electionTimeout="500ms")
     volumes = claims(world_lab, namespace)
-    begin_load(world_lab, namespace, tmp_path)
+    begin_load(world_lab, namespace, BRISK)
 
     first_leader = world_lab.status_of("raft", NAME, namespace)["leader"]
     with _watched(world_lab, namespace) as seen:
-        apply(world_lab, namespace, tmp_path, cluster(electionTimeout="600ms"))
+        world_lab.put(namespace, cluster(electionTimeout="600ms"))
         began = time.monotonic()
         eventually("it is rolled out", lambda: _rolled_out(world_lab, namespace), ROLLS_WITHIN_S)
         print(f"rolled out in {time.monotonic() - began:.1f} s: {', '.join(seen.order)}")
@@ -118,11 +118,11 @@ def test_no_acknowledged_write_is_lost_over_a_rollout_under_load(
 
 
 @pytest.mark.extended
-def test_a_rollout_goes_on_where_an_operator_left_it(world_lab: Lab, namespace: str, tmp_path: Path) -> None:
-    start(world_lab, namespace, tmp_path, electionTimeout="500ms")
+def test_a_rollout_goes_on_where_an_operator_left_it(world_lab: Lab, namespace: str) -> None:
+    start(world_lab, namespace, electionTimeout="500ms")
     before = uids(world_lab, namespace)
     with _watched(world_lab, namespace) as seen:
-        apply(world_lab, namespace, tmp_path, cluster(electionTimeout="600ms"))
+        world_lab.put(namespace, cluster(electionTimeout="600ms"))
         eventually("the first member is replaced", lambda: seen.order, 30)
         with world_lab.operator_away():
             eventually("all pods are there", lambda: len(uids(world_lab, namespace)) == len(MEMBERS), 30)
@@ -132,11 +132,11 @@ def test_a_rollout_goes_on_where_an_operator_left_it(world_lab: Lab, namespace: 
 
 
 def test_an_image_that_does_not_exist_costs_one_member_and_a_corrected_spec_goes_on(
-    world_lab: Lab, namespace: str, tmp_path: Path
+    world_lab: Lab, namespace: str
 ) -> None:
-    start(world_lab, namespace, tmp_path)
+    start(world_lab, namespace)
     before, volumes = uids(world_lab, namespace), claims(world_lab, namespace)
-    apply(world_lab, namespace, tmp_path, cluster(image=NO_SUCH_IMAGE))
+    world_lab.put(namespace, cluster(image=NO_SUCH_IMAGE))
 
     def stuck() -> str:
         found = world_lab.condition("raft", NAME, "RolledOut", namespace) or {}
@@ -151,7 +151,7 @@ def test_an_image_that_does_not_exist_costs_one_member_and_a_corrected_spec_goes
     eventually("the Event RolloutStuck", lambda: events(world_lab, namespace, "RolloutStuck"))
 
     # Without `image` again: fields that an apply no longer names are given up.
-    apply(world_lab, namespace, tmp_path, cluster())
+    world_lab.put(namespace, cluster())
     eventually("the cluster is as it was", lambda: _rolled_out(world_lab, namespace), ROLLS_WITHIN_S)
     assert {name: uid for name, uid in uids(world_lab, namespace).items() if name in left} == {
         name: before[name] for name in left
@@ -159,10 +159,8 @@ def test_an_image_that_does_not_exist_costs_one_member_and_a_corrected_spec_goes
     assert claims(world_lab, namespace) == volumes
 
 
-def test_a_stateful_set_that_somebody_scaled_is_put_right_at_once(
-    world_lab: Lab, namespace: str, tmp_path: Path
-) -> None:
-    start(world_lab, namespace, tmp_path)
+def test_a_stateful_set_that_somebody_scaled_is_put_right_at_once(world_lab: Lab, namespace: str) -> None:
+    start(world_lab, namespace)
     volumes = claims(world_lab, namespace)
     kube = world_lab.kube()
     kube.request(

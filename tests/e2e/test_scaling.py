@@ -14,8 +14,8 @@ from faultlab_cli.cluster.kube import pod_proxy
 
 from tests.e2e.clusters import (
     API,
+    BRISK,
     NAME,
-    apply,
     assert_nothing_was_lost,
     begin_load,
     claims,
@@ -100,9 +100,9 @@ def _led_each_configuration(seen: list[dict[str, Any]]) -> list[str]:
 def test_three_become_five_and_five_three_under_load_and_nothing_is_lost(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
-    start(world_lab, namespace, tmp_path)
+    start(world_lab, namespace)
     first = uids(world_lab, namespace)
-    begin_load(world_lab, namespace, tmp_path)
+    begin_load(world_lab, namespace, BRISK)
     scale(world_lab, namespace, 5)
     _settles(world_lab, namespace, 5)
     joined = _ids(world_lab, namespace)
@@ -128,17 +128,15 @@ def test_three_become_five_and_five_three_under_load_and_nothing_is_lost(
     assert_nothing_was_lost(world_lab, namespace, tmp_path, ACKNOWLEDGED)
 
 
-def test_one_becomes_three_by_an_edit_and_three_one_again(
-    world_lab: Lab, namespace: str, tmp_path: Path
-) -> None:
-    start(world_lab, namespace, tmp_path, replicas=1)
-    apply(world_lab, namespace, tmp_path, cluster(replicas=3))
+def test_one_becomes_three_by_an_edit_and_three_one_again(world_lab: Lab, namespace: str) -> None:
+    start(world_lab, namespace, replicas=1)
+    world_lab.put(namespace, cluster(replicas=3))
     _settles(world_lab, namespace, 3)
     first = _ids(world_lab, namespace)
-    apply(world_lab, namespace, tmp_path, cluster(replicas=1))
+    world_lab.put(namespace, cluster(replicas=1))
     _settles(world_lab, namespace, 1)
     eventually("volumes are gone", lambda: set(claims(world_lab, namespace)) == {"data-demo-0"}, 30)
-    apply(world_lab, namespace, tmp_path, cluster(replicas=3))
+    world_lab.put(namespace, cluster(replicas=3))
     _settles(world_lab, namespace, 3)
     again = _ids(world_lab, namespace)
     assert again["demo-0"] == first["demo-0"]
@@ -158,8 +156,8 @@ def _cut(groups: list[list[str]]) -> dict[str, Any]:
     }
 
 
-def _begin_cut(lab: Lab, namespace: str, folder: Path, groups: list[list[str]]) -> None:
-    apply(lab, namespace, folder, _cut(groups))
+def _begin_cut(lab: Lab, namespace: str, groups: list[list[str]]) -> None:
+    lab.put(namespace, _cut(groups))
     observed = lambda: lab.holds("networkpartition", "cut", "EffectObserved", namespace)  # noqa: E731
     eventually("the cut is proven", observed, 20)
 
@@ -170,11 +168,11 @@ def _heal(lab: Lab, namespace: str) -> None:
 
 
 def test_scaling_waits_while_nobody_has_a_majority_and_finishes_after_the_heal(
-    world_lab: Lab, namespace: str, tmp_path: Path
+    world_lab: Lab, namespace: str
 ) -> None:
-    start(world_lab, namespace, tmp_path)
+    start(world_lab, namespace)
     before = uids(world_lab, namespace)
-    _begin_cut(world_lab, namespace, tmp_path, [["demo-0"], ["demo-1"], ["demo-2"]])
+    _begin_cut(world_lab, namespace, [["demo-0"], ["demo-1"], ["demo-2"]])
     eventually("nobody leads", lambda: not status(world_lab, namespace).get("leader"), 20)
     scale(world_lab, namespace, 5)
 
@@ -192,9 +190,9 @@ def test_scaling_waits_while_nobody_has_a_majority_and_finishes_after_the_heal(
 def test_members_that_nobody_reaches_are_removed_by_the_majority_of_the_others(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
-    start(world_lab, namespace, tmp_path, replicas=5)
-    begin_load(world_lab, namespace, tmp_path)
-    _begin_cut(world_lab, namespace, tmp_path, [["demo-0", "demo-1", "demo-2"], ["demo-3", "demo-4"]])
+    start(world_lab, namespace, replicas=5)
+    begin_load(world_lab, namespace, BRISK)
+    _begin_cut(world_lab, namespace, [["demo-0", "demo-1", "demo-2"], ["demo-3", "demo-4"]])
     scale(world_lab, namespace, 3)
     _settles(world_lab, namespace, 3)
     _heal(world_lab, namespace)
@@ -203,10 +201,8 @@ def test_members_that_nobody_reaches_are_removed_by_the_majority_of_the_others(
 
 
 @pytest.mark.extended
-def test_a_change_of_members_goes_on_where_an_operator_left_it(
-    world_lab: Lab, namespace: str, tmp_path: Path
-) -> None:
-    start(world_lab, namespace, tmp_path)
+def test_a_change_of_members_goes_on_where_an_operator_left_it(world_lab: Lab, namespace: str) -> None:
+    start(world_lab, namespace)
     before = uids(world_lab, namespace)
     scale(world_lab, namespace, 5)
 

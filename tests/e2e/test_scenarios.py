@@ -12,7 +12,7 @@ import pytest
 
 from faultlab_cli.images import images_of
 
-from tests.e2e.lab import ROOT, Lab
+from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab
 from tests.e2e.proof import passes
 
 pytestmark = pytest.mark.e2e
@@ -51,6 +51,19 @@ EXTENDED = frozenset(
     }
 )
 """One of each further family, which `make extended` runs."""
+FRUGAL = frozenset(
+    {
+        "flapping-link-no-prevote",
+        "paxos-duelling-proposers",
+        "postgres-fenced",
+        "quorum-sloppy",
+        "raft-clock-jump",
+        "redis-sentinel-split-brain",
+        "saga-late-step",
+        "two-phase-commit-blocks",
+    }
+)
+"""These pass with a fraction of a core."""
 CLIENTS = frozenset({"stranger"})
 """Deployments that use a server's image only for its command-line client."""
 CERTAIN = frozenset({"lock-holder-pauses", "redlock-clock-jump", "redlock-forgets"})
@@ -114,11 +127,16 @@ SHOWS: dict[str, Callable[[dict[str, Any]], None]] = {
 
 
 def _marks(name: str) -> list[pytest.MarkDecorator]:
+    marks = [] if name in FRUGAL else [NEEDS_A_CORE]
+    if name == "paxos-duelling-proposers":
+        marks.append(pytest.mark.shares_cluster)
     if name in EXTENDED:
-        return [pytest.mark.extended]
-    if name not in OF_A_FAMILY:
-        return [pytest.mark.soak, pytest.mark.timeout(240)]  # lock-contention takes about two minutes.
-    return [pytest.mark.smoke] if name in OF_A_SYSTEM else []
+        marks.append(pytest.mark.extended)
+    elif name in OF_A_SYSTEM:
+        marks.append(pytest.mark.smoke)
+    elif name not in OF_A_FAMILY:
+        marks += [pytest.mark.soak, pytest.mark.timeout(240)]  # lock-contention takes about two minutes.
+    return marks
 
 
 @pytest.mark.parametrize(

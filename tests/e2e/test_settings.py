@@ -11,7 +11,6 @@ from tests.e2e.clusters import (
     API,
     LOAD,
     NAME,
-    apply,
     assert_nothing_was_lost,
     is_settled,
     load_status,
@@ -53,12 +52,11 @@ def _load(name: str, **spec: Any) -> dict[str, Any]:
 def test_a_cluster_with_every_setting_serves_whoever_logs_in(
     world_lab: Lab, namespace: str, tmp_path: Path
 ) -> None:
-    apply(world_lab, namespace, tmp_path, _secret("demo-users", **{"users.json": json.dumps(USERS)}))
-    apply(world_lab, namespace, tmp_path, _secret("demo-login", username="load", password=PASSWORD))
+    world_lab.put(namespace, _secret("demo-users", **{"users.json": json.dumps(USERS)}))
+    world_lab.put(namespace, _secret("demo-login", username="load", password=PASSWORD))
     start(
         world_lab,
         namespace,
-        tmp_path,
         reads="follower",
         leaderPriority={PREFERRED: 10},
         snapshot={"logSize": "1Mi"},
@@ -68,8 +66,8 @@ def test_a_cluster_with_every_setting_serves_whoever_logs_in(
     leads = lambda: status(world_lab, namespace).get("leader") == PREFERRED  # noqa: E731
     eventually("the preferred member leads", leads, 30)
 
-    apply(world_lab, namespace, tmp_path, _load("stranger"))
-    apply(world_lab, namespace, tmp_path, _load(NAME, clientAuth={"secretName": "demo-login"}))
+    world_lab.put(namespace, _load("stranger"))
+    world_lab.put(namespace, _load(NAME, clientAuth={"secretName": "demo-login"}))
     eventually("who logs in is served", lambda: _ok(world_lab, namespace) > 500, 60)
     stranger = world_lab.status_of("loadtest", "stranger", namespace)
     assert not stranger.get("ok"), stranger

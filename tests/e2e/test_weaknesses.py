@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.e2e.lab import Lab
+from tests.e2e.lab import NEEDS_A_CORE, Lab
 from tests.e2e.proof import assert_story_is_true
 from tests.e2e.weaknesses.table import ROWS
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), NEEDS_A_CORE]
 IN_CI = {
     "error-page-with-status-200": [pytest.mark.extended],
     "hang-on-one-route": [pytest.mark.extended],

@@ -7,7 +7,7 @@ from faultlab_kube.kubeconfig import Configured
 
 from tests.parity.kubelet import assert_as_recorded
 
-pytestmark = [pytest.mark.kind, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.kind, pytest.mark.shares_cluster, pytest.mark.timeout(600)]
 
 
 def test_kind_reports_pods_as_recorded(request: pytest.FixtureRequest) -> None:

@@ -12,6 +12,15 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 CGROUPS = Path("/sys/fs/cgroup")
+USUAL_SHARES = 1024
+
+
+def can_share_cpu() -> bool:
+    """Returns whether this user may make a cgroup with the cpu controller."""
+    try:
+        return os.access(_cpu_cgroup(), os.W_OK)
+    except OSError:
+        return False
 
 
 @contextmanager
@@ -19,7 +28,7 @@ def own_cpu_share() -> Iterator[None]:
     """Does nothing where this user may not make a cgroup with the cpu controller."""
     try:
         parent = _cpu_cgroup()
-        own = parent / f"faultlab-tests-{os.getpid()}"
+        own = parent / _own_name()
         own.mkdir(exist_ok=True)
     except OSError:
         yield
@@ -34,6 +43,27 @@ def own_cpu_share() -> Iterator[None]:
                 with suppress(ProcessLookupError):
                     (parent / "cgroup.procs").write_text(pid)
             own.rmdir()
+
+
+@contextmanager
+def double_cpu_share() -> Iterator[None]:
+    """Within the block, one worker of three keeps half of the processors. Needs `own_cpu_share`."""
+    _set_own_shares(2 * USUAL_SHARES)
+    try:
+        yield
+    finally:
+        _set_own_shares(USUAL_SHARES)
+
+
+def _set_own_shares(shares: int) -> None:
+    with suppress(OSError):
+        cgroup = _cpu_cgroup()
+        if cgroup.name == _own_name():
+            (cgroup / "cpu.shares").write_text(str(shares))
+
+
+def _own_name() -> str:
+    return f"faultlab-tests-{os.getpid()}"
 
 
 def _cpu_cgroup() -> Path:

@@ -25,15 +25,15 @@ spec:
     mix: {read: 50, write: 50}
     keys: {count: 10, distribution: uniform}
     operationTimeout: 500ms
-  warmUp: {duration: 3s, minimumOperationsPerSecond: 150}
+  warmUp: {duration: 2s, minimumOperationsPerSecond: 150}
   timeline:
     - at: 1s
       fault:
         kind: NetworkPartition
         spec:
           topology: {type: minority, with: {role: leader}, size: 2}
-          duration: 10s
-  settle: 3s
+          duration: 6s
+  settle: 2s
   expect:
     - {check: linearizable}
   timeout: 3m

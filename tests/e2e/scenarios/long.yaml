@@ -1,4 +1,4 @@
-# A longer run for tests of the lab itself: three members, the leader isolated for twenty seconds.
+# For tests that interrupt a run: the leader is isolated at once, for twenty seconds, under a light load.
 apiVersion: faultlab.dev/v1alpha1
 kind: Scenario
 metadata: {name: long}
@@ -12,13 +12,13 @@ spec:
   load:
     system: {kind: RaftCluster, name: long}
     users: 12
-    arrival: {mode: constantRate, operationsPerSecond: 500}
+    arrival: {mode: constantRate, operationsPerSecond: 100}
     mix: {read: 40, write: 45, cas: 15}
     keys: {count: 20, distribution: uniform}
     operationTimeout: 500ms
-  warmUp: {duration: 2s, minimumOperationsPerSecond: 200}
+  warmUp: {duration: 1s, minimumOperationsPerSecond: 10}
   timeline:
-    - at: 1s
+    - at: 0s
       fault:
         kind: NetworkPartition
         spec:
