@@ -18,7 +18,7 @@ KIND_TESTS ?= e2e or kind or parity
 ARM64 ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help install images demo test unit sim parity e2e extended test-root test-arm64 soak lint format types generate lock benchmarks clean \
+.PHONY: help install images servers demo test unit sim parity e2e extended test-root test-arm64 soak lint format types generate lock benchmarks clean \
   docs pictures dist recordings page page-check parity-record parity-record-kubelet golden kind-up kind-load test-kind \
   kind-down kind-logs
 
@@ -35,12 +35,18 @@ $(VENV)/.installed $(VENV)/.runs: pyproject.toml
 images: install ## Fetch the servers that scenarios and tests run; with Go, build etcd at its pinned version
 	$(BIN)/faultlab images pull
 
+# Tests run on the nearest version of etcd that is at hand, and the kind cluster on the pinned one.
+servers: install
+	$(BIN)/faultlab images pull --no-build
+
 demo: $(VENV)/.runs ## Cut the leader off, watch it fail over, read the verdict (SCENARIO=NAME or FILE for another one)
 	@$(BIN)/faultlab run $(SCENARIO) $(if $(OUT),--out $(OUT)) $(if $(filter no,$(OPEN)),--no-open)
 
-test: unit sim e2e ## Units, simulations and end-to-end tests
+# The simulations run in virtual time, so they can make do with the CPU time that the end-to-end tests leave.
+test: unit ## Units, simulations and end-to-end tests
+	@$(BIN)/python tools/beside.py "$(MAKE) --no-print-directory sim" "$(MAKE) --no-print-directory e2e"
 
-unit: images ## Only the tests that need no world, three at a time, as many of them wait
+unit: servers ## Only the tests that need no world, three at a time, as many of them wait
 	$(BIN)/pytest -n 3 --dist worksteal -m "not soak and not e2e and not extended" tests/unit
 
 sim: install ## Simulated disasters, SEEDS=300 of them: invariants, and the situations that must have come up
@@ -61,17 +67,19 @@ parity-record: install ## Record a kube-apiserver's answers, which the unit test
 parity-record-kubelet: install ## Record how kind's kubelet reports pods, which the embedded node is held to
 	$(BIN)/python -m tests.parity.kubelet kind-$(KIND_CLUSTER)
 
-e2e: images ## Only the tests that run the embedded world: two at a time, as they mostly wait, each in its own world
-	$(BIN)/pytest -n 2 --dist loadfile -m "e2e and not soak and not extended" tests/e2e
+e2e: servers ## Only the tests that run the embedded world: in two or three worlds at a time, as they mostly wait
+	$(BIN)/pytest -n auto --dist loadgroup -m "e2e and not soak and not extended" tests/e2e
 
-extended: images parity ## What CI runs beside `make test`: tests on a real kube-apiserver, and slow end-to-end variants
-	$(BIN)/pytest -n 2 --dist loadfile -m "extended and not soak" tests/unit/charts tests/unit/operator/api
+extended: servers ## What CI runs beside `make test`: tests on a real kube-apiserver, and slow end-to-end variants
+	$(BIN)/pytest -n 3 --dist loadfile -m "(parity or extended) and not soak" tests/parity tests/unit/charts \
+	  tests/unit/operator/api
 	$(BIN)/pytest -n 2 --dist loadfile -m "e2e and not soak" tests/unit/embedded
-	$(BIN)/pytest -n 2 --dist loadfile -m "extended and not soak" tests/e2e
+	$(BIN)/pytest -n auto --dist loadgroup -m "extended and not soak" tests/e2e
 
+# Only the files that have such tests: to collect all takes longer than to run these.
 test-root: install ## For root: the tests of what the embedded world does differently when root starts it
 	@[ "$$(id -u)" = 0 ] || { echo "Run this as root. For other users, make test has the same tests." >&2; exit 1; }
-	$(BIN)/pytest -n 2 --dist loadfile -m "root and not soak"
+	$(BIN)/pytest -n 2 --dist loadfile -m "root and not soak" $$(grep -rl --include='test_*.py' 'mark\.root' tests)
 
 ARM64_INSTALL := $(BIN)/uv pip install --quiet --dry-run --target build/arm64 --python-version 3.11 \
   --python-platform aarch64-manylinux_2_36 --only-binary :all: --no-binary etcd3 --require-hashes
@@ -166,9 +174,12 @@ kind-up: ## Make or upgrade a kind cluster with the lab in it (needs docker, kin
 kind-load: ## Build the image and load it into the kind cluster's nodes
 	@charts/kind.sh load
 
+KIND_PYTEST := $(BIN)/pytest --world kind --kube-context kind-$(KIND_CLUSTER) tests/e2e tests/parity tests/unit/image
+
+# pytest exits with 5 if KIND_TESTS selects none of the tests that can share the cluster.
 test-kind: install ## The end-to-end tests and the comparison with the embedded world, on the kind cluster
-	$(BIN)/pytest --world kind --kube-context kind-$(KIND_CLUSTER) -m "($(KIND_TESTS)) and not soak" \
-	  tests/e2e tests/parity tests/unit/image
+	$(KIND_PYTEST) -n 2 --dist loadgroup -m "($(KIND_TESTS)) and not soak and shares_cluster" || [ $$? = 5 ]
+	$(KIND_PYTEST) -m "($(KIND_TESTS)) and not soak and not shares_cluster"
 
 kind-down: ## Delete the kind cluster
 	@charts/kind.sh down
