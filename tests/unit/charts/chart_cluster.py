@@ -16,6 +16,8 @@ class Cluster:
         self.api = api
         self.kubeconfig = kubeconfig
         self._resources: dict[tuple[str, str], Object] = {}
+        self._installed: Object | None = None
+        """The values of the release, if there is one."""
 
     def helm(self, *arguments: str, values: Object | None = None) -> subprocess.CompletedProcess[str]:
         """Helm against this server, in the lab's namespace."""
@@ -39,9 +41,15 @@ class Cluster:
         done = self.helm(*command, *arguments, values=values)
         assert done.returncode == 0, done.stderr
         if not arguments:
+            self._installed = values or {}
             served = (values or {}).get("operator", {}).get("watchNamespaces", [])
             self.api.until(lambda: self._roles_are_in_force(served))
         return done.stdout
+
+    def ensure_installed(self, values: Object | None = None) -> None:
+        """Installs or upgrades unless the release has these values already. Helm takes seconds for either."""
+        if self._installed != (values or {}):
+            self.install(values)
 
     def _roles_are_in_force(self, served: list[str]) -> bool:
         """The server learns of roles and bindings a moment after they were written."""
@@ -55,6 +63,7 @@ class Cluster:
         )
 
     def uninstall(self) -> None:
+        self._installed = None
         done = self.helm("uninstall", "faultlab")
         assert done.returncode == 0, done.stderr
 

@@ -27,7 +27,7 @@ def _start(folder: Path) -> RealApi:
 
 @pytest.fixture(scope="package")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """One server for all tests; those that install the chart leave it installed with its default values."""
+    """One server for all tests. They leave the chart installed, with whatever values they needed."""
     folder = tmp_path_factory.mktemp("chart")
     api = _start(folder)
     try:
@@ -44,8 +44,8 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         api.stop()
 
 
-@pytest.fixture(scope="package")
+@pytest.fixture
 def installed(cluster: Cluster) -> Cluster:
-    """With the chart in it, default values; tests that change that change it back."""
-    cluster.install()
+    """With the chart in it, with its default values."""
+    cluster.ensure_installed()
     return cluster

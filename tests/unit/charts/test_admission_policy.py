@@ -86,20 +86,21 @@ def let_delete_pods(cluster: Cluster) -> None:
 
 
 @pytest.fixture(scope="module")
-def tenant(installed: Cluster) -> User:
-    installed.make_account("tenant")
-    let_delete_pods(installed)
+def tenant(cluster: Cluster) -> User:
+    cluster.ensure_installed()
+    cluster.make_account("tenant")
+    let_delete_pods(cluster)
     for namespace in GRANTED:
-        grant(installed, namespace, "processfaults", "create")
-    grant(installed, "plain", "*", "*")
+        grant(cluster, namespace, "processfaults", "create")
+    grant(cluster, "plain", "*", "*")
     for plural in ("scenarios", *(kind.resource.plural for kind in FAULTS.values())):
-        installed.api.until(
+        cluster.api.until(
             lambda plural=plural: (
-                f"'{plural}'" in str(installed.api.request("GET", "/apis/faultlab.dev/v1alpha1"))
+                f"'{plural}'" in str(cluster.api.request("GET", "/apis/faultlab.dev/v1alpha1"))
             )
         )
-    user = User(installed, installed.token("tenant"))
-    installed.api.until(lambda: "faultlab-cross-namespace" in user.refusal(fault("lab")))
+    user = User(cluster, cluster.token("tenant"))
+    cluster.api.until(lambda: "faultlab-cross-namespace" in user.refusal(fault("lab")))
     return user
 
 

@@ -55,7 +55,7 @@ class Handler(BaseHTTPRequestHandler):
 def server() -> Iterator[Server]:
     server = Server(("127.0.0.1", 0), Handler)
     server.answers = dict(HEALTHY)
-    thread = threading.Thread(target=server.serve_forever)
+    thread = threading.Thread(target=server.serve_forever, args=(0.02,))
     thread.start()
     try:
         yield server
@@ -98,9 +98,9 @@ def test_a_lab_that_is_well_passes(server: Server, tmp_path: Path) -> None:
         ({AGENTS: {"status": {"desiredNumberScheduled": 4, "numberReady": 3}}}, "ready on 3 of 4 nodes"),
         ({AGENTS: {"status": {"desiredNumberScheduled": 0, "numberReady": 0}}}, "agent.nodeSelector"),
         ({AGENTS: None}, "daemonsets/faultlab-agent: 404"),
-        *(({path: None}, f"{path}?limit=1: 404") for path in LISTS),
+        ({LISTS[-1]: None}, f"{LISTS[-1]}?limit=1: 404"),
     ],
-    ids=["no operator", "a node without agent", "no node at all", "no agents", *PLURALS],
+    ids=["no operator", "a node without agent", "no node at all", "no agents", "one kind"],
 )
 def test_a_lab_that_lacks_something_fails_and_says_what(
     server: Server, tmp_path: Path, change: dict[str, Any], says: str
@@ -111,6 +111,15 @@ def test_a_lab_that_lacks_something_fails_and_says_what(
     assert done.returncode == 1
     assert says in done.stdout
     assert done.stdout.count("FAIL") == 1
+    assert "Traceback" not in done.stderr
+
+
+def test_every_kind_that_is_not_served_is_named(server: Server, tmp_path: Path) -> None:
+    server.answers = {path: answer for path, answer in HEALTHY.items() if path not in LISTS}
+    done = run(server, tmp_path)
+    assert done.returncode == 1
+    assert [path for path in LISTS if f"{path}?limit=1: 404" not in done.stdout] == []
+    assert done.stdout.count("FAIL") == len(LISTS)
     assert "Traceback" not in done.stderr
 
 

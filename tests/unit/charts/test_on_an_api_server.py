@@ -49,7 +49,7 @@ def test_pods_of_operator_and_test_are_admitted_at_level_restricted(cluster: Clu
 
 
 def test_helm_installs_upgrades_and_uninstalls_leaving_what_it_guarantees_to_leave(cluster: Cluster) -> None:
-    cluster.install()
+    cluster.ensure_installed()
     cluster.install({"namespaces": ["faultlab", "second"], "artifacts": {"keep": {"runs": 5}}})
     operator = one(render(), "Deployment", "faultlab-operator")
     path = f"{cluster.path(operator)}/faultlab-operator"
@@ -80,7 +80,7 @@ def test_upgrade_brings_what_a_crd_has_become(installed: Cluster) -> None:
 
 
 def test_a_namespace_in_which_agents_cannot_run_is_refused_with_the_command(cluster: Cluster) -> None:
-    cluster.install()
+    cluster.ensure_installed()
     home = f"/api/v1/namespaces/{NAMESPACE}"
 
     def enforce(level: str) -> None:
@@ -103,7 +103,8 @@ def test_a_namespace_in_which_agents_cannot_run_is_refused_with_the_command(clus
 
 def test_notes_fit_the_values(installed: Cluster) -> None:
     def notes(values: Object) -> str:
-        return installed.install(values, "--dry-run=server").partition("NOTES:\n")[2]
+        quick = {"crds": {"enabled": False}} if values else {}  # The CRDs take most of Helm's time.
+        return installed.install(values | quick, "--dry-run=server").partition("NOTES:\n")[2]
 
     plain = notes({})
     assert "kubectl -n faultlab apply -f chaos/scenarios/raft-leader-partition.yaml" in plain

@@ -87,13 +87,10 @@ def operator(
     request: pytest.FixtureRequest, cluster: Cluster, tmp_path: Path
 ) -> Iterator[tuple[Cluster, Operator]]:
     served: str = request.param
-    cluster.install({"operator": {"watchNamespaces": [served] if served else []}})
+    cluster.ensure_installed({"operator": {"watchNamespaces": [served]}} if served else {})
     running = Operator(cluster, tmp_path, served)
-    try:
-        yield cluster, running
-    finally:
-        running.stop()
-        cluster.install()
+    yield cluster, running
+    running.stop()
 
 
 def get(cluster: Cluster, path: str) -> dict[str, Any]:

@@ -55,28 +55,29 @@ def scenario(*faults: Object) -> Object:
 
 
 @pytest.fixture(scope="module")
-def author(installed: Cluster) -> User:
-    installed.make_account("author")
+def author(cluster: Cluster) -> User:
+    cluster.ensure_installed()
+    cluster.make_account("author")
     metadata = {"name": "author"}
     subjects = [{"kind": "ServiceAccount", "name": "author", "namespace": NAMESPACE}]
 
     def grant(prefix: str, kind: str, group: str, resources: list[str], verb: str) -> None:
         rules = [{"apiGroups": [group], "resources": resources, "verbs": [verb]}]
-        create(installed, f"{prefix}/{kind.lower()}s", {"metadata": metadata, "rules": rules})
+        create(cluster, f"{prefix}/{kind.lower()}s", {"metadata": metadata, "rules": rules})
         binding = {"metadata": metadata, "roleRef": {"kind": kind, "name": "author"}, "subjects": subjects}
-        create(installed, f"{prefix}/{kind.lower()}bindings", binding)
+        create(cluster, f"{prefix}/{kind.lower()}bindings", binding)
 
     grant(RBAC, "ClusterRole", "faultlab.dev", ["*"], "*")
     for namespace, right in RIGHTS.items():
         labels = {} if namespace == "may-little" else {"faultlab.dev/chaos": "enabled"}
-        create(installed, "/api/v1/namespaces", {"metadata": {"name": namespace, "labels": labels}})
+        create(cluster, "/api/v1/namespaces", {"metadata": {"name": namespace, "labels": labels}})
         grant(f"{RBAC}/namespaces/{namespace}", "Role", *right)
     served = "/apis/faultlab.dev/v1alpha1"
     for plural in ("scenarios", "podfaults"):
-        installed.api.until(lambda plural=plural: f"'{plural}'" in str(installed.api.request("GET", served)))
-    user = User(installed, installed.token("author"))
-    installed.api.until(lambda: installed.may("author", "patch", "deployments.apps", namespace="may-little"))
-    installed.api.until(lambda: POLICY_NAME in user.refusal(fault("may-little", "delete")))
+        cluster.api.until(lambda plural=plural: f"'{plural}'" in str(cluster.api.request("GET", served)))
+    user = User(cluster, cluster.token("author"))
+    cluster.api.until(lambda: cluster.may("author", "patch", "deployments.apps", namespace="may-little"))
+    cluster.api.until(lambda: POLICY_NAME in user.refusal(fault("may-little", "delete")))
     return user
 
 

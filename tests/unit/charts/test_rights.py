@@ -1,7 +1,5 @@
 """What each account may do, by Kubernetes' own authorizer and the chart's roles: this, and nothing else."""
 
-from collections.abc import Iterator
-
 import pytest
 
 from faultlab_operator.api import KINDS
@@ -70,30 +68,6 @@ def test_operator_may_do_its_work_in_every_namespace_and_nothing_else(fresh: Clu
     assert fresh.rights("faultlab-operator", NAMESPACE) == everywhere | AT_HOME
 
 
-@pytest.fixture
-def confined(fresh: Cluster) -> Iterator[Cluster]:
-    """With an operator that serves the namespace faultlab alone."""
-    fresh.install({"operator": {"watchNamespaces": ["faultlab"]}})
-    yield fresh
-    fresh.install()
-
-
-def test_operator_of_named_namespaces_may_write_only_there(confined: Cluster) -> None:
-    assert confined.rights("faultlab-operator", ELSEWHERE) == CLUSTER_WIDE
-    assert confined.rights("faultlab-operator", "faultlab") == CLUSTER_WIDE | WATCHED | WRITTEN
-    assert confined.rights("faultlab-operator", NAMESPACE) == CLUSTER_WIDE | WATCHED | AT_HOME
-
-
-def test_operator_of_named_namespaces_may_read_no_other_secrets(confined: Cluster) -> None:
-    may_get = lambda namespace, name: confined.may(  # noqa: E731
-        "faultlab-operator", "get", "secrets", namespace=namespace, name=name
-    )
-    assert may_get("faultlab", "demo-peers")
-    assert may_get(NAMESPACE, "faultlab-agent")
-    assert not may_get(NAMESPACE, "another")
-    assert not may_get(ELSEWHERE, "demo-peers")
-
-
 def test_agent_may_only_check_whether_it_is_being_uninstalled(fresh: Cluster) -> None:
     assert fresh.rights("faultlab-agent", ELSEWHERE) == set()
     assert fresh.rights("faultlab-agent", NAMESPACE) == {
@@ -133,3 +107,27 @@ def test_rights_to_single_objects_end_at_their_names(
 ) -> None:
     account, verb, kind, namespace, name, allowed = case
     assert installed.may(account, verb, kind, namespace=namespace, name=name) is allowed
+
+
+@pytest.fixture
+def confined(cluster: Cluster) -> Cluster:
+    """With an operator that serves the namespace faultlab alone. Its tests come last, to save an upgrade."""
+    cluster.ensure_installed({"operator": {"watchNamespaces": ["faultlab"]}})
+    cluster.make_account("somebody")
+    return cluster
+
+
+def test_operator_of_named_namespaces_may_write_only_there(confined: Cluster) -> None:
+    assert confined.rights("faultlab-operator", ELSEWHERE) == CLUSTER_WIDE
+    assert confined.rights("faultlab-operator", "faultlab") == CLUSTER_WIDE | WATCHED | WRITTEN
+    assert confined.rights("faultlab-operator", NAMESPACE) == CLUSTER_WIDE | WATCHED | AT_HOME
+
+
+def test_operator_of_named_namespaces_may_read_no_other_secrets(confined: Cluster) -> None:
+    may_get = lambda namespace, name: confined.may(  # noqa: E731
+        "faultlab-operator", "get", "secrets", namespace=namespace, name=name
+    )
+    assert may_get("faultlab", "demo-peers")
+    assert may_get(NAMESPACE, "faultlab-agent")
+    assert not may_get(NAMESPACE, "another")
+    assert not may_get(ELSEWHERE, "demo-peers")
