@@ -5,16 +5,25 @@ import itertools
 import os
 import shutil
 import signal
+import subprocess
 import tempfile
 import time
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
 from typing import Any
 
 import aiohttp
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
+OPTIONS = (
+    "--headless", "--no-sandbox", "--disable-gpu", "--remote-debugging-port=0", "--no-first-run",
+    "--window-size=1200,900", "--no-startup-window",
+    "--disable-background-networking", "--disable-component-update", "--disable-extensions",
+    # Each window would start renderers for an address bar that nobody sees, and a spare one.
+    "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,InitialWebUI,"
+    "WebUIReloadButton,SpareRendererForSitePerProcess",
+)  # fmt: skip
 STARTS_WITHIN_S = 40.0
 
 
@@ -55,7 +64,7 @@ class Browser:
         deadline = asyncio.get_running_loop().time() + within_s
         while not (value := await self.run(script)):
             assert asyncio.get_running_loop().time() < deadline, f"{script} not within {within_s} s"
-            await asyncio.sleep(0.1)
+            await asyncio.sleep(0.03)
         return value
 
     async def close(self) -> None:
@@ -79,33 +88,57 @@ class Browser:
                 self.complaints.append(str(reply["params"]))
 
 
-@asynccontextmanager
-async def browser(home: Path) -> AsyncIterator[Browser]:
-    """A browser of its own that is gone afterwards."""
+@contextmanager
+def chromium_process(home: Path) -> Iterator[int]:
+    """Runs a browser, and yields its DevTools port."""
     assert CHROMIUM is not None
     # Killed, it leaves its temporary files. Its socket is among them, whose path has to be short.
-    temporary = tempfile.TemporaryDirectory(prefix="chromium-", ignore_cleanup_errors=True)
-    process = await asyncio.create_subprocess_exec(
-        CHROMIUM, "--headless", "--no-sandbox", "--disable-gpu", "--remote-debugging-port=0",
-        "--no-first-run", f"--user-data-dir={home}", "--window-size=1200,900", "about:blank",
-        stdout=asyncio.subprocess.DEVNULL, stderr=asyncio.subprocess.DEVNULL, start_new_session=True,
-        env={**os.environ, "TMPDIR": temporary.name},
-    )  # fmt: skip
-    try:
-        port = await asyncio.to_thread(_port, home / "DevToolsActivePort")
-        async with aiohttp.ClientSession() as http:
-            async with http.get(f"http://127.0.0.1:{port}/json/list") as listed:
-                pages = [each for each in await listed.json() if each["type"] == "page"]
-            async with http.ws_connect(pages[0]["webSocketDebuggerUrl"], max_msg_size=0) as socket:
-                made = Browser(socket)
+    with tempfile.TemporaryDirectory(prefix="chromium-", ignore_cleanup_errors=True) as temporary:
+        process = subprocess.Popen(
+            [CHROMIUM, *OPTIONS, f"--user-data-dir={home}"],
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            env={**os.environ, "TMPDIR": temporary},
+        )
+        try:
+            yield _port(home / "DevToolsActivePort")
+        finally:
+            os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
+
+
+@asynccontextmanager
+async def new_page(port: int) -> AsyncIterator[Browser]:
+    """Opens an empty page in the browser on that port. It shares no storage or cache with other pages."""
+    async with aiohttp.ClientSession() as http:
+        async with http.get(f"http://127.0.0.1:{port}/json/version") as answer:
+            address = (await answer.json())["webSocketDebuggerUrl"]
+        async with _connected(http, address) as whole:
+            context = await whole.send("Target.createBrowserContext", disposeOnDetach=True)
+            target = await whole.send("Target.createTarget", url="about:blank", **context)
+            async with _connected(http, f"ws://127.0.0.1:{port}/devtools/page/{target['targetId']}") as page:
                 for domain in ("Page", "Runtime", "Log"):
-                    await made.send(f"{domain}.enable")
-                yield made
-                await made.close()
-    finally:
-        os.killpg(process.pid, signal.SIGKILL)
-        await process.wait()
-        temporary.cleanup()
+                    await page.send(f"{domain}.enable")
+                yield page
+
+
+@asynccontextmanager
+async def browser(home: Path) -> AsyncIterator[Browser]:
+    """A page in a browser of its own, which is gone afterwards."""
+    with chromium_process(home) as port:
+        async with new_page(port) as page:
+            yield page
+
+
+@asynccontextmanager
+async def _connected(http: aiohttp.ClientSession, address: str) -> AsyncIterator[Browser]:
+    async with http.ws_connect(address, max_msg_size=0) as socket:
+        connection = Browser(socket)
+        try:
+            yield connection
+        finally:
+            await connection.close()
 
 
 def _port(file: Path) -> int:

@@ -1,13 +1,13 @@
 """The fixtures of `pages_lab`."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
 import aiohttp
 import pytest
 import pytest_asyncio
 
-from tests.unit.operator.http.browser import Browser, browser
+from tests.unit.operator.http.browser import Browser, chromium_process, new_page
 from tests.unit.operator.http.pages_lab import Lab, make_lab, serving
 
 
@@ -22,7 +22,14 @@ async def page(lab: Lab) -> AsyncIterator[aiohttp.ClientSession]:
         yield session
 
 
+@pytest.fixture(scope="package")
+def chromium_port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
+    """One browser for all tests: its start costs more than most of them."""
+    with chromium_process(tmp_path_factory.mktemp("browser")) as port:
+        yield port
+
+
 @pytest_asyncio.fixture
-async def chromium(tmp_path: Path) -> AsyncIterator[Browser]:
-    async with browser(tmp_path / "browser") as made:
+async def chromium(chromium_port: int) -> AsyncIterator[Browser]:
+    async with new_page(chromium_port) as made:
         yield made
