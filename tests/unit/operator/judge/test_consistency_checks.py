@@ -36,7 +36,9 @@ def test_a_partial_history_proves_nothing(tmp_path: Path) -> None:
     incomplete, malformed = sparse_run({"check": "causal"}), sparse_run({"check": "causal"})
     incomplete.change(history_complete=False)
     malformed.history += OWN_WRITE_MISSED[1:]
-    for made in (incomplete, malformed):
+    empty = sparse_run({"check": "causal"})
+    empty.history = []
+    for made in (incomplete, malformed, empty):
         assert judged(made, tmp_path).checks[0].result == "unknown"
 
 

@@ -170,3 +170,19 @@ def test_a_record_of_an_earlier_release_gets_the_fields_from_its_name(
     assert record == replace(record, **fields)
     assert (record.damage is not None) == violated
     assert upgraded(upgraded(verdict)) == upgraded(verdict)
+
+
+@pytest.mark.parametrize("skews", [(1.0, 2.0), (2.0, 1.0)])
+def test_a_number_is_bounded_in_every_system_that_has_it(skews, tmp_path, monkeypatch) -> None:
+    measure = MembersMeasure("Was it even?", lambda run: (run.settings["skew"], "its skew"))
+    system = RAFT._replace(measures={"skew": measure})
+    monkeypatch.setitem(SYSTEMS, "RaftCluster", system)
+    monkeypatch.setitem(NUMBERS, "skew", system.checks.declared[-1])
+    systems = [
+        {"kind": "RaftCluster", "metadata": {"name": name}, "spec": {"skew": skew}}
+        for name, skew in zip(("demo", "other"), skews, strict=True)
+    ]
+    made = short_run()
+    made.change(spec={**SPEC, "systems": systems, "expect": [{"check": "skew", "atMost": "1.5"}]})
+    record = judged(made, tmp_path).checks[0]
+    assert (record.result, record.message) == ("fail", "2.00: its skew; at most 1.5 expected")

@@ -107,12 +107,13 @@ def test_the_story_names_the_container_of_a_pod_that_has_several(tmp_path: Path)
     [
         ((0, 0), {}, True),
         ((0, 0), {"action": "kill"}, True),
+        ((1400 * MS, 2100 * MS), {"onsets": {"demo-1": at(1900 * MS)}}, True),
         ((1200 * MS, 2800 * MS), {}, False),
         ((0, 0), {"action": "kill", "kept_down": False}, False),
         ((S, 2 * S), {"spec": {"duration": "2s", "restartAfter": "1s"}}, False),
         ((0, 0), {"spared_containers": {}}, False),
     ],
-    ids=["paused", "killed", "only others answer", "a quick restart", "resumed early", "named"],
+    ids=["paused", "killed", "hit later", "only others answer", "a quick restart", "resumed early", "named"],
 )
 def test_a_member_that_went_on_serving_was_missed(
     tmp_path: Path, silent: tuple[int, int], changed: dict[str, object], missed: bool

@@ -208,6 +208,16 @@ def with_report(made: Sample, *exceptions: Raised, completed: bool = True, **use
     return made
 
 
+def test_a_user_who_leaves_later_does_not_excuse_its_earlier_silence(tmp_path: Path) -> None:
+    made = service_run(lambda *_: OK, ERRORS)
+    own = [each for each in made.history if each.session == 0]
+    unsent = {each.process for each in own if BEGINS <= each.time < 17 * S or each.time > 19 * S}
+    made.history = [event for event in made.history if event.process not in unsent]
+    verdict = judged(with_report(made, running=9, stopped=1), tmp_path)
+    assert verdict.verdict == "Inconclusive"
+    assert "1 of 10 users sent nothing for most of that time" in verdict.reasons[0]
+
+
 @pytest.mark.parametrize("service", [lambda *_: OK, between(BEGINS, HEALED, UNAVAILABLE)])
 def test_a_load_that_missed_its_files_neither_passes_nor_fails(tmp_path: Path, service: Service) -> None:
     made = with_report(service_run(service, ERRORS))

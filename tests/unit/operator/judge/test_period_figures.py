@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 import yaml
+from msgspec.structs import replace
 
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent
@@ -103,6 +104,13 @@ def test_a_figure_without_data_is_unknown(entry: str, reason: str) -> None:
     )
     assert found.result == "unknown"
     assert reason in found.message
+
+
+def test_a_part_of_the_history_has_no_figures() -> None:
+    run = recorded()
+    partial = RecordedRun(replace(run.record, history_complete=False), [], run.operations, run.events)
+    entry = ExpectEntry(check="throughput", during="warmUp", at_least="1")
+    assert [FigureChecks(each).check(entry).result for each in (run, partial)] == ["pass", "unknown"]
 
 
 def test_a_period_beyond_the_timeline_is_refused() -> None:

@@ -200,6 +200,18 @@ def test_the_noise_of_a_light_load_is_not_taken_for_trouble(tmp_path: Path, seed
     assert verdict_of(tmp_path, noisy, RECOVERED, users=5, seed=seed).verdict == "Pass"
 
 
+def test_errors_of_two_seconds_add_up_where_some_are_usual(tmp_path: Path) -> None:
+    """Neither second has too many by itself, and the rest of the load is long enough to dilute them."""
+    calls = count()
+
+    def service(time: int, _: str) -> Answer:
+        every = 5 if HEALED + S <= time < HEALED + 3 * S else 25
+        return UNAVAILABLE if next(calls) % every == 0 else OK
+
+    expect, habits = "{check: recovered, atMost: 2s}", dict.fromkeys(range(10), "GET /")
+    assert results(verdict_of(tmp_path, service, expect, habits=habits)) == "fail"
+
+
 def test_after_begins_once_the_time_for_recovering_is_over(tmp_path: Path) -> None:
     service, after = between(BEGINS, HEALED + 2 * S, UNAVAILABLE), ERRORS.replace("fault", "after")
     assert results(verdict_of(tmp_path, service, after)) == "fail"
@@ -215,6 +227,58 @@ def test_every_heal_must_be_followed_by_a_recovery(tmp_path: Path) -> None:
     (check,) = recounted(made, tmp_path).checks
     assert check.result == "fail"
     assert {each["after"] for each in check.evidence["requests"]} == {"shop-fault-1"}
+
+
+def test_a_short_fault_within_a_long_one_does_not_end_the_period(tmp_path: Path) -> None:
+    made = service_run(between(15 * S, HEALED, UNAVAILABLE), ERRORS)
+    (fault,), began = made.record.faults, at(11 * S)
+    inner = replace(fault, name="inner", injected_at=began, onsets={"cache-0": began}, healed_at=at(14 * S))
+    made.change(faults=(fault, inner))
+    assert judged(made, tmp_path).verdict == "Fail"
+
+
+def test_a_load_that_ends_right_after_the_heal_shows_no_recovery(tmp_path: Path) -> None:
+    made = service_run(lambda *_: OK, RECOVERED)
+    made.change(faults=(replace(made.record.faults[0], healed_at=at(ENDS - 2 * S)),))
+    verdict = judged(made, tmp_path)
+    assert verdict.verdict == "Inconclusive"
+    assert "use a longer settle" in verdict.reasons[0]
+
+
+def test_a_part_of_the_history_keeps_no_bound(tmp_path: Path) -> None:
+    made = service_run(lambda *_: OK, ALL)
+    made.change(history_complete=False)
+    assert {check.result for check in judged(made, tmp_path).checks} == {"unknown"}
+
+
+def test_errors_that_do_not_count_as_failures_do_not_lower_the_latency(tmp_path: Path) -> None:
+    """A service that drops most connections after a moment, and is slow for the others."""
+
+    def sheds(time: int, endpoint: str) -> Answer:
+        if not BEGINS <= time < HEALED:
+            return OK
+        return Answer(300 * MS) if endpoint == "GET /cart" else REFUSED._replace(took_ns=120 * MS)
+
+    expect = '{check: latencyMs, during: fault, atMost: "200"}'
+    assert verdict_of(tmp_path, sheds, expect, failures=["5xx"]).verdict == "Fail"
+
+
+def test_an_endpoint_that_hangs_is_noticed_among_more_names_than_are_counted(tmp_path: Path) -> None:
+    service = between(15 * S, HEALED, Answer(5 * S), "GET /cart")
+    habits = {0: "GET /cart"} | dict.fromkeys(range(1, 10), "GET /")
+    made = service_run(service, ERRORS.replace("0.01", "0.2"), wait_ms=100, habits=habits)
+    for event in made.history:
+        if event.key == "GET /":
+            event.key = f"GET /item/{event.process}"
+    verdict = judged(made, tmp_path)
+    assert verdict.verdict == "Fail"
+    assert "requests for GET /cart hung" in verdict.reasons[0]
+
+
+def test_no_bound_is_relative_to_a_figure_that_was_zero(tmp_path: Path) -> None:
+    expect = '{check: errorRate, during: fault, relativeTo: before, atMost: "2"}'
+    (check,) = verdict_of(tmp_path, lambda *_: OK, expect).checks
+    assert (check.result, check.message) == ("unknown", "cannot be stated: it was 0 before the fault")
 
 
 def test_a_bound_can_be_relative_to_the_time_before(tmp_path: Path) -> None:

@@ -76,6 +76,12 @@ def test_slowness_is_excused_only_while_others_kept_the_machine_busy(
     assert ("outside the run kept the machine busy" in verdict.reasons[0]) == (expected == "Inconclusive")
 
 
+def test_a_mild_neighbour_counts_by_how_much_it_adds_to_the_time_before_the_fault(tmp_path: Path) -> None:
+    mild, service = (0.2, 0.3, 0.8), between(BEGINS, FOREVER, SLOW)
+    assert verdict_of(tmp_path, service, P99, mild, BEGINS, ENDS).verdict == "Inconclusive"
+    assert verdict_of(tmp_path, service, P99, mild, 0, ENDS).verdict == "Fail"
+
+
 def test_a_busy_machine_excuses_no_errors(tmp_path: Path) -> None:
     service = between(BEGINS, FOREVER, UNAVAILABLE, "GET /cart")
     assert results(verdict_of(tmp_path, service, f"{ERRORS}, {RECOVERED}", NEIGHBOUR, 0, ENDS)) == "fail fail"
