@@ -54,13 +54,14 @@ EXTENDED = frozenset(
 FRUGAL = frozenset(
     {
         "flapping-link-no-prevote",
+        "multi-leader-last-writer-wins",
         "paxos-duelling-proposers",
         "postgres-fenced",
         "quorum-sloppy",
         "raft-clock-jump",
+        "redis-power-failure",
         "redis-sentinel-split-brain",
-        "saga-late-step",
-        "two-phase-commit-blocks",
+        "timestamps-mislead",
     }
 )
 """These pass with a fraction of a core."""
