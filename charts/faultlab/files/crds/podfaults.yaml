@@ -407,7 +407,7 @@ spec:
               leaderAtInjection:
                 maxLength: 63
                 type: string
-                description: Who led at the start.
+                description: The member that led when the targets were chosen.
               does:
                 maxLength: 1024
                 type: string
@@ -525,7 +525,7 @@ spec:
                       maxLength: 63
                       type: string
                     addresses:
-                      description: Cluster IPs.
+                      description: Its cluster IPs.
                       items:
                         maxLength: 45
                         type: string
