@@ -11,6 +11,8 @@ import msgspec
 import pytest
 
 from faultlab.byzantine import messages as byzantine
+from faultlab.course.exercises.exercise import catalogue, definitions
+from faultlab.course.exercises.student import Student
 from faultlab.paxos.protocol import DurableState, Prepare
 from faultlab.paxos.system import SYSTEM
 from faultlab.runtime.hosted.protocol import Part, Place
@@ -20,7 +22,7 @@ from faultlab_chaos.agent import capabilities, injections
 from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.contract.wire import Injection, InjectionState, PodRef
 from faultlab_chaos.injectors.contract import Trial
-from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems import SYSTEMS, checks
 from faultlab_operator.systems.contract import Account, ReportSection, System
 
 from tests.support import ROOT
@@ -67,6 +69,18 @@ def test_the_imports_of_the_released_guides_still_work():
 def test_an_earlier_path_gives_the_module_itself_and_no_copy(earlier, now):
     assert import_module(earlier) is import_module(now)
     assert import_module(now).__spec__.name == now
+
+
+@pytest.mark.parametrize("name", definitions())
+def test_an_answer_with_the_imports_of_a_released_exercise_file_still_loads(name):
+    (solution,) = (each.solution for each in catalogue() if each.name == name)
+    released = solution.replace("faultlab.systems.", "faultlab.").replace("TransactionResult", "Outcome")
+    with Student(released, definitions()[name].functions).installed():
+        pass
+
+
+def test_the_result_of_a_systems_check_keeps_its_released_name():
+    assert checks.Outcome is checks.CheckOutcome
 
 
 def test_a_module_that_never_existed_is_missing_under_the_name_that_was_asked_for():

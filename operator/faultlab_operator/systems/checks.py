@@ -60,11 +60,11 @@ class Measurement(NamedTuple):
 
 
 Returned = CheckOutcome | tuple[int, tuple[str, Sequence[Any]] | None]
-"""An `CheckOutcome`, or a plain tuple of its first two fields."""
+"""A `CheckOutcome`, or a plain tuple of its first two fields."""
 
 
 def outcome_of(returned: Returned) -> CheckOutcome:
-    """Gives a plain tuple the names and defaults of an `CheckOutcome`."""
+    """Gives a plain tuple the names and defaults of a `CheckOutcome`."""
     if isinstance(returned, CheckOutcome):
         return returned
     checked, violation = returned

@@ -29,7 +29,7 @@ from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import EVENTS_FILE, HISTORY_FILE, RunRecord, read_record, write_record
 from faultlab_operator.systems import SYSTEMS
 
-EXAMPLES = sorted(Path(__file__).parent.glob("observatory-example*.json"))
+EXAMPLES = sorted(Path(__file__).parents[1].glob("observatory-example*.json"))
 BEGAN_MS = 1_780_272_000_000
 
 

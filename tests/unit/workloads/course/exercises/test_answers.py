@@ -108,7 +108,7 @@ WRONG: dict[str, list[tuple[Answer, str]]] = {
     ],
     "idempotent-consumer": [
         ((KEY, "return await self.commit(order, *effects)"), "effects once"),
-        ((KEY, "return Outcome('duplicate')"), "liveness"),
+        ((KEY, "return TransactionResult('duplicate')"), "liveness"),
         (("return order.id", ONCE), "liveness"),
         ((KEY, "return await self.commit(order, once(key), *effects[1:])"), "atomicity"),
         (("return f'{order.customer}/{order.item}/{action}'", ONCE), "liveness"),
@@ -116,7 +116,7 @@ WRONG: dict[str, list[tuple[Answer, str]]] = {
         (
             (
                 KEY,
-                "seen = globals().setdefault('seen', set())\nif key in seen: return Outcome('duplicate')\n"
+                "seen = globals().setdefault('seen', set())\nif key in seen: return TransactionResult('duplicate')\n"
                 "seen.add(key)\nreturn await self.commit(order, *effects)",
             ),
             "effects once",

@@ -43,7 +43,7 @@ class Install(NamedTuple):
 
 
 class Transaction(NamedTuple):
-    """Runs statements atomically; returns an TransactionResult."""
+    """Runs statements atomically; returns a TransactionResult."""
 
     statements: Sequence[Sql]
     values: Mapping[str, Any] = {}
