@@ -21,7 +21,7 @@ SURELY_LEFT_S = LEASE_S - 1.0 - 0.1
 """Of a lease that is renewed every second."""
 
 
-def _cut(duration: str, **spec: Any) -> dict[str, Any]:
+def _cut(duration: str) -> dict[str, Any]:
     return {
         "apiVersion": "faultlab.dev/v1alpha1",
         "kind": "NetworkPartition",
@@ -30,7 +30,6 @@ def _cut(duration: str, **spec: Any) -> dict[str, Any]:
             "selector": {"system": {"kind": "RaftCluster", "name": "held"}},
             "topology": {"type": "isolate", "with": {"role": "leader"}},
             "duration": duration,
-            **spec,
         },
     }
 
@@ -117,7 +116,6 @@ def test_a_killed_agents_cut_is_active_until_its_lease_and_its_successor_takes_i
     _assert_stays_alone(world_lab, leader, namespace, cut + SURELY_LEFT_S - time.monotonic())
     _await_held(world_lab, leader, namespace, for_s=LEASE_S + 1, within_s=25)
     assert time.monotonic() - cut < 28, "too slow to tell whether it was taken up or never lost"
-    world_lab.put(namespace, _cut("30s", paused=True))
     healed = lambda: world_lab.holds("networkpartition", "cut", "HealVerified", namespace)  # noqa: E731
     eventually("the heal is proven", healed, 30)
     eventually("the member hears the others", lambda: _joined(world_lab, leader, namespace), 5)
