@@ -99,8 +99,10 @@ def test_the_released_manuals_inspection_pod_still_runs(tmp_path):
 
 def test_a_system_in_the_folder_that_the_released_guide_named_still_loads(tmp_path):
     shutil.copytree(ROOT / "tests/example_system/member", tmp_path / "mirror")
+    (tmp_path / "systems/mirror/__pycache__").mkdir(parents=True)  # As a change of branches leaves it.
     program = f"""
 import faultlab, faultlab.systems
+faultlab.systems.__path__.append({str(tmp_path / "systems")!r})
 faultlab.__path__.append({str(tmp_path)!r})
 faultlab.systems.SIMULATED["mirror"] = "mirror"
 from faultlab.systems.simulations import simulation_of

@@ -23,6 +23,12 @@ SIMULATED: Final = {"raft": "raft", "shards": "sharding"} | {name: name for name
 
 def package_of(system: str) -> str:
     """Returns the import path of a system's package."""
-    here = f"{__name__}.{system}"
+    here, earlier = f"{__name__}.{system}", f"faultlab.{system}"
     # The guides of earlier releases had users put their system directly into `faultlab`.
-    return here if find_spec(here) else f"faultlab.{system}"
+    return earlier if not _exists(here) and _exists(earlier) else here
+
+
+def _exists(package: str) -> bool:
+    """A folder without `__init__.py`, such as one that has only a cache left in it, does not count."""
+    spec = find_spec(package)
+    return spec is not None and spec.origin is not None

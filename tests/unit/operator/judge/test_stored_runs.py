@@ -11,9 +11,10 @@ import pytest
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.declared import check_of_anomaly
 from faultlab_operator.judge.invariants import INVARIANTS
-from faultlab_operator.systems import SYSTEMS
 
 from tests.unit.operator.judge.test_rewording import RUNS, unpack, verdict_of
+
+RELEASED = json.loads((RUNS / "verdicts.json").read_text())
 
 
 def as_recorded(_record):
@@ -50,7 +51,6 @@ def summary(kind: str, variant, directory: Path) -> str:
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
-@pytest.mark.parametrize("kind", SYSTEMS)
+@pytest.mark.parametrize("kind", RELEASED)
 def test_a_stored_run_keeps_its_verdict(kind, variant, tmp_path):
-    released = json.loads((RUNS / "verdicts.json").read_text())
-    assert summary(kind, variant, tmp_path) == released[kind][variant.__name__]
+    assert summary(kind, variant, tmp_path) == RELEASED[kind][variant.__name__]
