@@ -31,6 +31,10 @@ class TransactionResult(NamedTuple):
     rows: Sequence[Sequence[Any]] = ()
     """The rows of its last statement."""
 
+    def __repr__(self) -> str:
+        # This text is in a simulation's trace, and so in the hashes that releases have printed.
+        return f"Outcome(refusal={self.refusal!r}, rows={self.rows!r})"
+
 
 Outcome = TransactionResult
 """Its name in the exercise files of earlier releases."""

@@ -1,0 +1,21 @@
+"""A seed gives the run that it gave in the release, so a seed from a report can still be replayed."""
+
+import pytest
+
+from faultlab.systems.simulations import simulation_of
+
+HASHES_OF_SEED_1 = {
+    "raft": "2cbf3d4a1ff23a662d3b1980e7d1717e",
+    "shards": "0da25921ee969404b6537f7fc159dae5",
+    "paxos": "3688fdfe7122f8c7dc575f754786b9a9",
+    "byzantine": "8f45136697c629a238ca396f7e066e0d",
+    "shop": "a857822801cf56b3b5d004b860315155",
+    "leaderless": "46780d0c9b6cf153c57fd1f1ebb2ca44",
+    "multileader": "df082dd71cdf162aef78510484911246",
+}
+"""Only a change in what a protocol or the simulator does may change these."""
+
+
+@pytest.mark.parametrize("system", HASHES_OF_SEED_1)
+def test_a_simulation_keeps_its_hash(system):
+    assert simulation_of(system).case_of(1, None).run(None).hash == HASHES_OF_SEED_1[system]
