@@ -18,7 +18,7 @@ KIND_TESTS ?= e2e or kind or parity
 ARM64 ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help install images servers demo test unit sim parity e2e extended test-root test-arm64 soak lint format types generate lock benchmarks clean \
+.PHONY: help install images servers demo quick test unit sim parity e2e extended test-root test-arm64 soak lint format types generate lock benchmarks clean \
   docs pictures dist recordings page page-check parity-record parity-record-kubelet golden kind-up kind-load test-kind \
   kind-down kind-logs
 
@@ -41,6 +41,11 @@ servers: install
 
 demo: $(VENV)/.runs ## Cut the leader off, watch it fail over, read the verdict (SCENARIO=NAME or FILE for another one)
 	@$(BIN)/faultlab run $(SCENARIO) $(if $(OUT),--out $(OUT)) $(if $(filter no,$(OPEN)),--no-open)
+
+# Python's caches are what makes the second run quick, also where the environment turns them off.
+quick: install ## Lint, types and the unit tests that are not marked slow: for each commit
+	@$(MAKE) --no-print-directory lint types
+	PYTHONDONTWRITEBYTECODE= $(BIN)/pytest -q -n 2 --dist worksteal -m "not (slow or soak or e2e or extended)" tests/unit
 
 # The simulations run in virtual time, so they can make do with the CPU time that the end-to-end tests leave.
 test: unit ## Units, simulations and end-to-end tests
@@ -73,7 +78,8 @@ e2e: servers ## Only the tests that run the embedded world: in two or three worl
 extended: servers ## What CI runs beside `make test`: tests on a real kube-apiserver, and slow end-to-end variants
 	$(BIN)/pytest -n 3 --dist loadfile -m "(parity or extended) and not soak" tests/parity tests/unit/charts \
 	  tests/unit/operator/api
-	$(BIN)/pytest -n 2 --dist loadfile -m "e2e and not soak" tests/unit/embedded
+	$(BIN)/pytest -n 3 --dist loadfile -m "(e2e or extended) and not soak" tests/unit/embedded \
+	  tests/unit/workloads/systems/raft/test_healing.py tests/unit/workloads/load/service/test_own_locustfile.py
 	$(BIN)/pytest -n auto --dist loadgroup -m "extended and not soak" tests/e2e
 
 # Only the files that have such tests: to collect all takes longer than to run these.
