@@ -243,7 +243,9 @@ class ServiceAt(Model):
     """A Service with a cluster IP in front of affected pods."""
 
     name: ShownName = Field(description="The Service's name.")
-    addresses: list[Annotated[str, Field(max_length=45)]] = Field(max_length=2, description="Its cluster IPs.")
+    addresses: list[Annotated[str, Field(max_length=45)]] = Field(
+        max_length=2, description="Its cluster IPs."
+    )
     port: int | None = Field(default=None, description="Its first TCP port, to which probes connect.")
     pods: list[ShownName] = Field(max_length=MAX_TRACKED, description="All pods that it selects.")
 
@@ -275,7 +277,9 @@ class FaultStatus(_InOrder, Status):
     namespace: str | None = Field(
         default=None, max_length=63, description="Where the members and load pods are."
     )
-    leader_at_injection: str | None = Field(default=None, max_length=63, description="The member that led when the targets were chosen.")
+    leader_at_injection: str | None = Field(
+        default=None, max_length=63, description="The member that led when the targets were chosen."
+    )
     does: Text | None = Field(default=None, description="Its effect and targets, in words.")
     seed: int | None = Field(default=None, description="The seed that was used to choose members.")
     state: State | None = Field(default=None, description="The conditions, summed up in one word.")

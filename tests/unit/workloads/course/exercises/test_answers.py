@@ -116,7 +116,8 @@ WRONG: dict[str, list[tuple[Answer, str]]] = {
         (
             (
                 KEY,
-                "seen = globals().setdefault('seen', set())\nif key in seen: return TransactionResult('duplicate')\n"
+                "seen = globals().setdefault('seen', set())\n"
+                "if key in seen: return TransactionResult('duplicate')\n"
                 "seen.add(key)\nreturn await self.commit(order, *effects)",
             ),
             "effects once",
