@@ -330,8 +330,9 @@ def test_a_follower_that_was_stopped_for_a_while_does_not_depose_the_leader(
         cluster.signal(stopped, signal.SIGSTOP)
         time.sleep(1.2)
         cluster.signal(stopped, signal.SIGCONT)
+        # If it was stopped while it waited for an acknowledgement, it refuses until it has reconnected.
         with cluster.client(stopped) as client:
-            assert client.ask("SET", "k", "v") == b"OK"
+            cluster.wait_for("a write through it", lambda: client.ask("SET", "k", "v") == b"OK")
     assert cluster.leader() == leader
     assert cluster.status(stopped)["term"] == term
 
