@@ -11,6 +11,8 @@ from faultlab import node
 
 from tests.support import ROOT, manual_pages
 
+pytestmark = pytest.mark.slow
+
 PAGES = [
     *sorted(ROOT.glob("*.md")),
     *(ROOT / folder / "README.md" for folder in ("embedded", "benchmarks")),

@@ -52,6 +52,7 @@ def test_package_and_project_have_one_version() -> None:
     assert f'\n__version__ = "{faultlab.__version__}"\n' in source.read_text()
 
 
+@pytest.mark.slow
 def test_no_modules_import_each_other_in_a_cycle() -> None:
     """Late imports and those for type checking count too."""
     packages = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["root_packages"]
@@ -63,6 +64,7 @@ def test_no_modules_import_each_other_in_a_cycle() -> None:
         pytest.fail(" imports ".join(reversed(cycle.args[1])))
 
 
+@pytest.mark.slow
 def test_the_operators_general_rooms_know_no_system() -> None:
     """They ask the table `SYSTEMS`: a new system is a folder and a line there."""
     systems = OPERATOR / "systems"
@@ -141,6 +143,7 @@ def _without_docstrings(path: Path) -> ast.Module:
     return tree
 
 
+@pytest.mark.slow
 def test_a_small_protocol_is_a_folder_and_a_line_in_a_table() -> None:
     """Its hosts, in a process and in the simulator, ask the table `HOSTED`; a load may have words for it.
 

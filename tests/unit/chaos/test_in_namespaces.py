@@ -16,6 +16,8 @@ import pytest
 
 from tests.support import ROOT
 
+pytestmark = pytest.mark.slow
+
 HERE = Path(__file__).parent
 INSIDE = sorted(HERE.glob("inside_*.py"))
 MOSTLY_WAITING = HERE / "inside_namespaces.py"

@@ -48,6 +48,7 @@ def queries(file: Path) -> Iterator[tuple[str, str]]:
             yield item["definition"], item["name"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", [*DASHBOARDS, ALERTS], ids=lambda file: file.stem)
 def test_every_metric_and_label_that_a_query_names_exists(file: Path) -> None:
     monitor = one(render({"podMonitor": {"enabled": True}}), "PodMonitor", "faultlab-members")
@@ -95,6 +96,7 @@ def test_prometheus_understands_every_query(file: Path, tmp_path: Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_alerts_are_off_until_they_are_wanted() -> None:
     assert not [each for each in render() if each["kind"] == "PrometheusRule"]
     rule = one(
@@ -127,6 +129,7 @@ def test_panels_have_titles_words_and_places_of_their_own() -> None:
         assert len(cells) == len(set(cells)), "panels lie over each other"
 
 
+@pytest.mark.slow
 def test_dashboards_are_config_maps_for_the_sidecar_when_wanted() -> None:
     objects = render({"dashboards": {"enabled": True, "labels": {"grafana_dashboard": "yes"}}})
     for file in DASHBOARDS:

@@ -91,6 +91,7 @@ def test_a_lab_that_is_well_passes(server: Server, tmp_path: Path) -> None:
     assert "FAIL" not in done.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "says"),
     [

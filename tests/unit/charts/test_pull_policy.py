@@ -6,6 +6,8 @@ from faultlab_operator.core.images import PullPolicies
 
 from tests.unit.charts.chart_lab import Object, one, render
 
+pytestmark = pytest.mark.slow
+
 OWN = "registry.example.com/team/faultlab"
 DIGEST = "sha256:" + "a" * 64
 

@@ -24,6 +24,8 @@ from tests.unit.charts.chart_lab import (
     template,
 )
 
+pytestmark = pytest.mark.slow
+
 GOLDEN = Path(__file__).parent / "golden" / "default.yaml"
 KEEP = {"helm.sh/resource-policy": "keep"}
 

@@ -87,6 +87,7 @@ def test_every_expected_anomaly_is_prevented_or_explained() -> None:
         assert bool(expected - prevented) == ("unpreventable" in spec), name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name, each in LIBRARY.items() if "alternatives" in each["spec"]])
 def test_each_alternative_is_a_valid_scenario_and_its_command_runs_it(
     name: str, admission: Admission
@@ -199,6 +200,7 @@ def test_what_cannot_be_compared_is_refused_before_any_run(
     assert not Path("results").exists()
 
 
+@pytest.mark.slow
 def test_all_run_into_folders_of_their_own_and_false_advice_fails() -> None:
     false = {"title": "Hope/luck", "set": ["load.users=5"], "prevents": ["staleRead"]}
     invalid = {"title": "Four", "set": ["replicas=4"], "prevents": ["staleRead"]}

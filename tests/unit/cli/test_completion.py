@@ -42,6 +42,7 @@ def pressed(words: str, home: Path) -> list[str]:
     return ended.stdout.split()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "offered"),
     [

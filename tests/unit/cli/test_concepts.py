@@ -111,12 +111,14 @@ def test_the_manual_explains_every_term_and_names_a_scenario_that_shows_it() -> 
     assert not missing
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scenario", SHOWN_BY)
 def test_the_command_finds_the_scenario_by_its_term(scenario: str) -> None:
     *_, term = SHOWN_BY[scenario].split(", ")
     assert scenario in search(term)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("section", EXPLAINED_UNDER)
 def test_a_term_without_a_scenario_finds_its_paragraph(section: str) -> None:
     for term in EXPLAINED_UNDER[section].split(", "):

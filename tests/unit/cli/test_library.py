@@ -53,6 +53,7 @@ def test_an_unknown_name_gets_a_suggestion() -> None:
         SCENARIOS.file(Path("raft-leader-partitions"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shelf", [SCENARIOS, FAULTS], ids=lambda shelf: shelf.plural)
 def test_the_list_has_a_sentence_for_each_and_show_prints_the_file(shelf: Shelf) -> None:
     listed = CliRunner().invoke(app, [shelf.plural]).stdout.splitlines()

@@ -32,6 +32,7 @@ finally:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments", [["--help"], ["get", "--help"], ["version"], ["status"], ["scenarios"], ["get", "pods"]]
 )

@@ -13,6 +13,7 @@ from faultlab_operator.http.observatory.keys import KEY_CLIENTS
 from faultlab_operator.systems.contract import KEY_VALUE_PROTOCOLS
 
 
+@pytest.mark.slow
 def test_the_judge_and_the_models_load_without_the_network_libraries() -> None:
     program = "import sys, faultlab_operator.judge_run, faultlab_operator.kinds; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)

@@ -22,6 +22,8 @@ from tests.support.free_ports import free_ports
 from tests.unit.operator.fake_members import until
 from tests.unit.operator.lab import NAMESPACE, TOKEN, find, resource_of, serving
 
+pytestmark = pytest.mark.slow
+
 REST_MIB = 150
 STOPS_WITHIN_S = 3.0
 

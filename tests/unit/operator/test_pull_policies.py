@@ -51,6 +51,7 @@ def containers(lab: Lab) -> list[dict[str, Any]]:
     return [each for each in found if each["image"] != "none"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", SETTINGS)
 async def test_every_system_gets_the_policy_and_its_servers_are_still_pulled(
     policy: str, members: list[Any], until: Any

@@ -28,6 +28,7 @@ documents = st.recursive(
 objects = st.dictionaries(st.sampled_from("abcd"), documents, max_size=4)
 
 
+@pytest.mark.slow
 @settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(objects, objects)
 def test_a_merge_patch_leads_from_one_document_to_the_other(before: Any, after: Any) -> None:

@@ -39,6 +39,7 @@ def test_pytest_loads_the_plugin(pytestconfig: pytest.Config) -> None:
     assert pytestconfig.pluginmanager.get_plugin("faultlab").__name__ == "faultlab_pytest.plugin"
 
 
+@pytest.mark.slow
 def test_loading_it_imports_nothing_else_and_using_it_blocks_no_module() -> None:
     found = python(
         "import sys, pytest; before = set(sys.modules); import faultlab_pytest.plugin;"

@@ -73,6 +73,7 @@ def test_a_setting_arrives_with_its_type(value: Any) -> None:
     assert repr(varied["spec"]["expect"]["atMost"]) == repr(value)
 
 
+@pytest.mark.slow
 def test_a_run_without_a_verdict_is_an_error_and_leaves_no_folder(tmp_path: Path) -> None:
     lab = Lab(Place(), scratch=tmp_path, shared=tmp_path, out=tmp_path / "out", beside=tmp_path)
     with pytest.raises(FaultlabError, match="must contain exactly one Scenario"):

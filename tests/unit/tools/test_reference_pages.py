@@ -51,6 +51,7 @@ def anchors(page: str) -> list[str]:
     return [*re.findall(r'<a id="(.+?)">', page), *slugs]
 
 
+@pytest.mark.slow
 def test_the_pages_are_up_to_date(tool: Any, pages: dict[str, str]) -> None:
     written = tool.written()
     stale = [name for name in sorted({*pages, *written}) if pages.get(name) != written.get(name)]
@@ -103,6 +104,7 @@ def test_no_anchor_has_two_meanings_and_links_lead_to_one(pages: dict[str, str])
             assert fragment in found[(own.parent / file).resolve() if file else own], f"{name}: {file}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_examples_are_admitted(kind: str, pages: dict[str, str], admission: Admission) -> None:
     examples = re.findall(r"```yaml\n(.*?)```", pages[f"resources/{kind.lower()}.md"], re.DOTALL)

@@ -18,6 +18,7 @@ def stage(folder: Path, files: dict[str, str], navigation: str = "- '*.md'") -> 
     return staging, staging.run()
 
 
+@pytest.mark.slow
 def test_the_manual_has_no_broken_link_and_no_page_outside_the_navigation(tmp_path: Path) -> None:
     staging = Staging(ROOT, tmp_path)
     staging.run()

@@ -342,6 +342,7 @@ def test_a_true_clock_is_no_shifted_one_however_it_is_corrected(
         assert one(agent.active()).message == "its wall clock is not shifted"
 
 
+@pytest.mark.slow
 def test_a_shift_ends_with_its_lease_though_its_agent_was_killed_and_a_later_one_goes_on_with_it(
     program: Program,
 ) -> None:
@@ -361,6 +362,7 @@ def test_a_shift_ends_with_its_lease_though_its_agent_was_killed_and_a_later_one
     assert program.shift() == near(0, 0)
 
 
+@pytest.mark.slow
 def test_a_fast_monotonic_clock_keeps_what_it_gained_and_never_runs_back(program: Program) -> None:
     fast = ClockInjection("f", 60_000, (POD,), monotonic=True, wall=False, drift_ppm=1_000_000)
     with injector(program.process.pid) as agent:

@@ -59,6 +59,7 @@ def test_a_patch_goes_into_a_tail_of_0_to_2000_bytes_only_if_it_fits() -> None:
         assert trampoline.offset_in(bytes(image)) == offset
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("free_bytes", [0, PATCH_BYTES - 1, PATCH_BYTES + 32, 2000])
 def test_a_clock_is_shifted_whatever_the_tail_and_the_length_of_names(
     free_bytes: int, monkeypatch: pytest.MonkeyPatch

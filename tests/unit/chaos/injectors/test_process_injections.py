@@ -109,6 +109,7 @@ def one(states: list[InjectionState]) -> InjectionState:
     return state
 
 
+@pytest.mark.slow
 def test_a_container_is_paused_with_all_its_threads_and_children_until_its_lease_is_over(
     pods: Pods,
 ) -> None:
@@ -183,6 +184,7 @@ def test_a_container_is_killed_and_its_successor_is_not(pods: Pods) -> None:
         assert state_of(second) not in ("", "Z")
 
 
+@pytest.mark.slow
 def test_whoever_started_a_killed_container_learns_of_its_end_when_it_may_start_the_next() -> None:
     concurrently(_end_stays_unseen_while_it_is_renewed, [signal.SIGKILL, signal.SIGTERM])
 
@@ -204,6 +206,7 @@ def _end_stays_unseen_while_it_is_renewed(number: int) -> None:
         assert pods.process.wait(timeout=TIMEOUT_S) == -number
 
 
+@pytest.mark.slow
 def test_an_end_that_nobody_renews_is_learnt_of_with_its_lease(pods: Pods) -> None:
     pods.start(TREE)
     with injector(pods) as agent:

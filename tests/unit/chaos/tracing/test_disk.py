@@ -166,6 +166,7 @@ def test_nothing_is_lost_by_a_clean_exit_or_after_the_heal(
     assert (node.folder / "log").read_bytes() == b"kept"
 
 
+@pytest.mark.slow
 def test_exactly_the_listed_bits_are_flipped_once_and_only_on_the_volume(
     node: Node, program: Program
 ) -> None:

@@ -45,6 +45,7 @@ def stall(node: Node, program: Program) -> DiskInjection:
     return fault
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [0, signal.SIGKILL, signal.SIGSTOP])
 def test_a_delayed_call_completes_after_the_lease_whatever_happens_to_the_worker(
     node: Node, program: Program, number: int

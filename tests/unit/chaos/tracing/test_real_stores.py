@@ -55,6 +55,7 @@ def test_redis_refuses_writes_on_a_full_disk_and_recovers(node: Node) -> None:
     until(lambda: succeeds(lambda: client.incr("n")), "recovered")
 
 
+@pytest.mark.slow
 def test_etcd_is_slowed_exits_on_a_failed_fsync_and_loses_nothing_acknowledged(node: Node) -> None:
     client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
     options = (

@@ -52,6 +52,7 @@ def hogs(cgroup: Path) -> list[int]:
     return [int(each) for each in (cgroup / "cgroup.procs").read_text().split()[1:]]
 
 
+@pytest.mark.slow
 def test_without_its_own_cgroup_a_container_is_held_for_part_of_the_time(
     node: Node, program: Program
 ) -> None:
@@ -67,6 +68,7 @@ def test_without_its_own_cgroup_a_container_is_held_for_part_of_the_time(
     assert (hogs(shared), state_of(program.pid)) == ([], "R")
 
 
+@pytest.mark.slow
 def test_two_throttles_add_up_and_the_second_outlasts_the_first(node: Node, program: Program) -> None:
     first, second = stress(program, "a", held_percent=5), stress(program, "b", held_percent=90)
     node.apply(first, second)
@@ -90,6 +92,7 @@ def test_cpu_hogs_join_the_cgroup_and_die_with_the_worker(node: Node, program: P
     until(lambda: all(state_of(hog) in ("", "Z") for hog in hogs(cgroup)), "ended")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("v1", [False, True])
 @pytest.mark.parametrize("oom_kills", [0, 1])
 def test_memory_is_taken_and_only_an_oom_kill_is_attributed_to_it(
@@ -107,6 +110,7 @@ def test_memory_is_taken_and_only_an_oom_kill_is_attributed_to_it(
     until(lambda: state_of(hog) in ("", "Z"), "ended")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("below", ["", "/container"], ids=["runc", "crun"])
 @pytest.mark.parametrize("oom_kills", [0, 2])
 def test_an_oom_kill_is_attributed_although_systemd_has_removed_the_cgroup(

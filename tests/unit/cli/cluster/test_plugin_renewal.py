@@ -133,6 +133,7 @@ async def test_an_expired_credential_is_replaced_before_the_server_refuses_it(
     assert cluster.plugin_runs == runs + 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["token", "certificate"])
 @pytest.mark.parametrize("expires", [None, "0001-01-01T00:00:00Z", FUTURE])
 async def test_a_credential_is_kept_until_the_server_refuses_it(

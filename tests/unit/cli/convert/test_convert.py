@@ -53,6 +53,7 @@ def manifest(text: str) -> dict[str, Any]:
     return {"apiVersion": "chaos-mesh.org/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec(fields)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "expected"),
     [

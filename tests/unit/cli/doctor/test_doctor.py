@@ -294,6 +294,7 @@ def test_a_command_is_printed_on_one_line_however_narrow_the_terminal() -> None:
     assert fix in rendered(checks(machine), width=50)
 
 
+@pytest.mark.slow
 def test_on_this_machine_it_agrees_with_its_exit_code() -> None:
     out = io.StringIO()
     code = run_doctor(Console(file=out, width=60), as_json=True)

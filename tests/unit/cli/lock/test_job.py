@@ -87,6 +87,7 @@ def test_a_daemon_keeps_the_lock_and_the_exit_code_is_the_commands(port: int) ->
         assert lock.wait(30) == 3
 
 
+@pytest.mark.slow
 def test_a_detached_worker_that_ignores_sigterm_is_killed(port: int) -> None:
     mishaps = ["lock lost", "group killed", "paused", "supervisor killed"]
     concurrently(partial(_worker_is_killed_after, port), mishaps)

@@ -39,6 +39,7 @@ def test_the_schema_of_one_kind_is_valid_and_complete_in_itself() -> None:
     jsonschema.Draft7Validator(schema).validate(yaml.safe_load(SCENARIO))
 
 
+@pytest.mark.slow
 def test_every_manifest_of_the_library_and_the_examples_is_valid(validator: Any) -> None:
     files = [file for folder in ("chaos", "examples") for file in (ROOT / folder).rglob("*.yaml")]
     assert len(files) > 100

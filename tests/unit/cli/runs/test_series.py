@@ -34,6 +34,7 @@ def test_every_scenario_runs_and_the_worst_is_the_exit_code(
     assert capsys.readouterr().out.endswith("Pass          c\n")
 
 
+@pytest.mark.slow
 def test_junit_summary_and_json_have_all_scenarios() -> None:
     written("two.yaml", "shown")
     written("two.yaml", "broken", expect=[{"anomaly": "staleRead", "forbidden": True}], alternatives=[])

@@ -21,6 +21,8 @@ from faultlab_cli.simulated.world import SimulatedWorld
 from faultlab_cli.terminal.documents import Output
 from faultlab_operator.judge_run import judge_directory
 
+pytestmark = pytest.mark.slow
+
 SCENARIO = """
 apiVersion: faultlab.dev/v1alpha1
 kind: Scenario

@@ -161,6 +161,7 @@ def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
     assert "Left out: search-db, booking and search, to keep the list short" in said(*objects)
 
 
+@pytest.mark.slow
 def test_every_kind_of_proposal_passes_the_rules_of_its_resources() -> None:
     web = app("web", replicas=40, DB_HOST="db")
     login = container("db", "postgres:18", port=5433, POSTGRES_PASSWORD="x", POSTGRES_DB="shop")

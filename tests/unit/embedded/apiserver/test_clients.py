@@ -14,6 +14,8 @@ import yaml
 from kubernetes.aio.config import new_client_from_config
 from kubernetes.aio.dynamic import DynamicClient
 
+pytestmark = pytest.mark.slow
+
 DEADLINE_S = 30.0
 
 CRD: dict[str, Any] = {

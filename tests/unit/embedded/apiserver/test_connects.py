@@ -220,6 +220,7 @@ async def test_kubectl_runs_a_program(kubectl: Any) -> None:
     assert errors == b"!command terminated with exit code 3\n"
 
 
+@pytest.mark.slow
 async def test_kubectl_forwards_a_port_until_the_pod_ends(api: Any, kubectl: Any, echo: int) -> None:
     process = await kubectl("port-forward", "p", f":{echo}")
     output = (await asyncio.wait_for(process.stdout.readline(), DEADLINE_S)).decode()

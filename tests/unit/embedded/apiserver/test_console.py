@@ -12,6 +12,8 @@ from typing import Any
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 DEADLINE_S = 20.0
 SCRIPT = """
 import asyncio, ssl, sys

@@ -110,6 +110,7 @@ async def kubectl(api: Any, tmp_path: Path) -> Kubectl:
     return Kubectl(api.kubeconfig, tmp_path)
 
 
+@pytest.mark.slow
 async def test_apply_creates_then_changes_then_leaves_alone(kubectl: Kubectl, api: Any) -> None:
     assert "statefulset.apps/web created" in await kubectl.run("apply", "-f", "-", text=WORKLOAD)
     assert "statefulset.apps/web unchanged" in await kubectl.run("apply", "-f", "-", text=WORKLOAD)
@@ -136,6 +137,7 @@ async def test_a_list_is_applied_item_by_item(kubectl: Kubectl, api: Any) -> Non
     assert api.registry.get("configmaps", "default", "second")["data"] == {"a": "2"}
 
 
+@pytest.mark.slow
 async def test_server_side_apply_conflicts_and_forces(kubectl: Kubectl, api: Any) -> None:
     await kubectl.run("apply", "--server-side", "-f", "-", text=WORKLOAD)
     other = WORKLOAD.replace("replicas: 2", "replicas: 4")
@@ -150,6 +152,7 @@ async def test_server_side_apply_conflicts_and_forces(kubectl: Kubectl, api: Any
     assert api.registry.get("statefulsets.apps", "default", "web")["spec"]["replicas"] == 4
 
 
+@pytest.mark.slow
 async def test_custom_resources_are_checked_shown_scaled_and_explained(kubectl: Kubectl, api: Any) -> None:
     await kubectl.run("apply", "-f", "-", text=WIDGETS)
     await kubectl.run("wait", "--for=condition=Established", "crd/widgets.example.dev", "--timeout=10s")
@@ -199,6 +202,7 @@ async def test_explain_knows_the_built_in_kinds(kubectl: Kubectl) -> None:
     assert "List of containers" in await kubectl.run("explain", "pod.spec.containers")
 
 
+@pytest.mark.slow
 async def test_get_describe_label_annotate_and_delete(kubectl: Kubectl, api: Any) -> None:
     api.registry.create("pods", POD)
     api.registry.create(
@@ -297,6 +301,7 @@ async def test_a_resource_that_is_not_served_is_named(kubectl: Kubectl) -> None:
     assert 'a resource type "cronjobs"' in await kubectl.run("get", "cronjobs", code=1)
 
 
+@pytest.mark.slow
 async def test_replace_scale_rollout_and_deleting_a_namespace(kubectl: Kubectl, api: Any) -> None:
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team"}}
     await kubectl.run("apply", "-f", "-", text=yaml.safe_dump(namespace))

@@ -7,6 +7,8 @@ from tests.parity.book import HOMES_OF_ALL, undeclared
 from tests.parity.player import Player, compare_transcripts
 from tests.parity.worlds import embedded_side
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def player(tmp_path_factory):

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
+import pytest
+
 CONFIGS = "/api/v1/namespaces/default/configmaps"
 
 
@@ -26,6 +28,7 @@ async def test_a_version_that_is_forgotten_gets_410_and_the_end(api: Any) -> Non
     assert await watch.ended()
 
 
+@pytest.mark.slow
 async def test_bookmarks_come_only_to_those_who_ask(serve: Any) -> None:
     api = await serve(bookmark_interval_s=0.05)
     plain = await api.watch(f"{CONFIGS}?timeoutSeconds=1")
@@ -59,6 +62,7 @@ async def test_a_watcher_whose_filter_stops_matching_gets_the_last_state(api: An
     assert last["object"]["metadata"]["resourceVersion"] == now
 
 
+@pytest.mark.slow
 async def test_a_watch_ends_after_its_timeout(api: Any) -> None:
     watch = await api.watch(f"{CONFIGS}?timeoutSeconds=1")
     assert await watch.ended()

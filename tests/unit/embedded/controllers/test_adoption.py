@@ -25,6 +25,7 @@ def orphan(cluster: Any, resource: str) -> None:
     cluster.registry.delete(resource, "default", "web", propagation="Orphan")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "resource", "count"),
     [

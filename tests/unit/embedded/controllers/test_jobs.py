@@ -76,6 +76,7 @@ async def test_a_queue_may_place_a_job_only_before_it_starts(cluster: Any) -> No
         change(cluster, template={"spec": {"nodeSelector": {"pool": "b"}}})
 
 
+@pytest.mark.slow
 async def test_a_failure_policy_ignores_counts_and_ends(cluster: Any) -> None:
     run(cluster, podFailurePolicy={"rules": [on_codes("Ignore", "In", 75), on_codes("FailJob", "In", 42)]})
     for code, failed in ((75, 0), (1, 1), (42, 2)):
@@ -142,6 +143,7 @@ async def test_restarts_in_place_count_against_the_limit(cluster: Any) -> None:
     assert conditions(cluster)["Failed"] == ("True", "BackoffLimitExceeded")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("policy", "pods"), [("TerminatingOrFailed", 2), ("Failed", 1)])
 async def test_a_terminating_pod_is_replaced_as_the_policy_says(cluster: Any, policy: str, pods: int) -> None:
     run(cluster, podReplacementPolicy=policy)

@@ -127,6 +127,7 @@ def test_another_dockerfile_and_its_options_are_kept(folder: Path, monkeypatch: 
     assert (built.code / "srv/name.txt").read_text() == "first"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("installs")
 @pytest.mark.parametrize(
     "lines",
@@ -203,6 +204,7 @@ def test_a_bad_name_is_refused(folder: Path, name: str) -> None:
         images("add", name, folder)
 
 
+@pytest.mark.slow
 def test_packages_are_installed_once_for_each_content(folder: Path, installs: list[str]) -> None:
     with ThreadPoolExecutor(3) as threads:
         first, *_ = threads.map(build, [folder] * 3)
@@ -224,6 +226,7 @@ def test_a_failed_install_leaves_nothing(folder: Path) -> None:
     assert (Resolver().folders.read(), Resolver().cache.folder_entries()) == ({}, [])
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("installs")
 def test_prune_keeps_only_what_the_folder_needs_now(folder: Path) -> None:
     images("add", "shop:1", folder)

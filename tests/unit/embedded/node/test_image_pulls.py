@@ -111,6 +111,7 @@ def test_a_package_with_a_wrong_checksum_is_rejected(mirror: Mirror) -> None:
     assert not Resolver().cache.builds()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
 def test_an_interrupted_pull_leaves_a_usable_cache(mirror: Mirror, tmp_path: Path, number: int) -> None:
     mirror.may_finish.clear()
@@ -213,6 +214,7 @@ def test_the_library_pins_exact_versions() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_pods_report_pulls_substitutions_and_failures(
     mirror: Mirror, tmp_path: Path, start_world: Callable[..., Any], until: Callable[..., Any]
 ) -> None:

@@ -8,8 +8,8 @@ import pytest
 from tests.support.programs import ETCD, REDIS, executable
 
 Until = Callable[..., Any]
-slow = pytest.mark.extended
-pytestmark = pytest.mark.timeout(600)  # A first run downloads the programs.
+extended = pytest.mark.extended
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]  # A first run downloads the programs.
 
 
 def env(**values: str) -> list[dict[str, str]]:
@@ -46,7 +46,7 @@ def test_run_as_user_applies_to_the_program_and_its_probes(api: Any, until: Unti
 
 @pytest.mark.parametrize(
     ("name", "image", "version"),
-    [("redis", REDIS, "7.2.11"), pytest.param("valkey", "valkey/valkey:9.0.3", "9.0.3", marks=slow)],
+    [("redis", REDIS, "7.2.11"), pytest.param("valkey", "valkey/valkey:9.0.3", "9.0.3", marks=extended)],
 )
 def test_redis_and_valkey_serve_other_pods(
     api: Any, until: Until, name: str, image: str, version: str
@@ -67,7 +67,7 @@ def test_etcd_runs_by_its_path_in_the_real_image(api: Any, until: Until) -> None
     api.delete("pods", "etcd", 0)
 
 
-@slow
+@extended
 @pytest.mark.parametrize(
     ("major", "security", "data"),
     [(18, {}, "18/docker"), (18, {"runAsUser": 0}, "18/docker"), (17, {"runAsUser": 70}, "data")],
@@ -98,13 +98,13 @@ def test_postgres_initializes_its_database_and_requires_the_password(
     api.delete("pods", name, 0)
 
 
-@slow
+@extended
 def test_postgres_without_a_password_explains_what_is_missing(api: Any) -> None:
     executable("postgres:18")
     assert "needs POSTGRES_PASSWORD" in api.output("no-password", [], container={"image": "postgres:18"})
 
 
-@slow
+@extended
 def test_rabbitmq_creates_its_default_user(api: Any, until: Until) -> None:
     check = ": </dev/tcp/127.0.0.1/5672 && rabbitmqctl authenticate_user shop secret"
     container = {
@@ -117,7 +117,7 @@ def test_rabbitmq_creates_its_default_user(api: Any, until: Until) -> None:
     api.delete("pods", "rabbitmq", 0)
 
 
-@slow
+@extended
 @pytest.mark.parametrize("version", ["3.11", "3.12.11"])
 def test_python_runs_code_from_a_config_map(api: Any, version: str) -> None:
     name, image = f"python-{version.replace('.', '-')}", f"python:{version}-slim"

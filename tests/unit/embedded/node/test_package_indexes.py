@@ -156,6 +156,7 @@ REFUSED = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lines", "contents", "cause"), REFUSED)
 def test_what_cannot_be_followed_is_refused_until_the_user_names_the_index(
     tmp_path: Path, lines: str | None, contents: dict[str, str], cause: str
@@ -335,6 +336,7 @@ def copied_pip(environment_with_pip: Path, monkeypatch: pytest.MonkeyPatch) -> N
     monkeypatch.setattr(packages, "_run", run)
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.usefixtures("copied_pip")
 def test_the_users_own_settings_do_not_win_over_the_dockerfiles(tmp_path: Path, server: str) -> None:
@@ -348,6 +350,7 @@ def test_the_users_own_settings_do_not_win_over_the_dockerfiles(tmp_path: Path, 
     assert builder.present(Resolver().settings, "shop:1", other) is None
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.usefixtures("copied_pip")
 def test_an_extra_index_that_wants_a_login_is_not_passed_over(tmp_path: Path, server: str) -> None:
@@ -358,6 +361,7 @@ def test_an_extra_index_that_wants_a_login_is_not_passed_over(tmp_path: Path, se
     assert not list((tmp_path / "cache").rglob("origin.txt"))
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.usefixtures("copied_pip")
 def test_an_uninstalled_package_comes_from_the_later_index(tmp_path: Path, server: str) -> None:

@@ -36,6 +36,7 @@ def whole(resource: dict[str, Any]) -> dict[str, Any]:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", GOOD, ids=lambda case: case["name"])
 def test_good_spec_is_taken_and_understood_by_the_models(api: Any, case: dict[str, Any]) -> None:
     answer = api.create(whole(case["resource"]))
@@ -56,6 +57,7 @@ def test_defaults_of_the_server_are_those_of_the_models(api: Any, case: dict[str
     assert ours.spec.wire() == answer.obj["spec"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", MANIFESTS, ids=lambda file: file.stem)
 def test_every_manifest_that_the_project_offers_is_taken(api: Any, file: Path) -> None:
     for manifest in read_all_yaml(file):
@@ -72,6 +74,7 @@ def test_every_topology_has_a_manifest_to_start_from() -> None:
     assert shown == set(get_args(TopologyType))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", BAD, ids=lambda case: case["name"])
 def test_bad_spec_is_refused_with_a_remedy(api: Any, case: dict[str, Any]) -> None:
     answer = api.create(whole(case["resource"]))
@@ -165,6 +168,7 @@ def _begun_load(api: Any, phase: str) -> dict[str, Any]:
     return dict(api.update(made.obj, "status").obj)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("phase", "change", "says"),
     [

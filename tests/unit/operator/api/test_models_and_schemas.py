@@ -62,6 +62,7 @@ def rendered_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(generate, "render", RENDER_ONCE)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rendered_once")
 def test_crd_files_are_what_the_models_say() -> None:
     assert main(["--check"]) == 0, "run `make generate`"
@@ -98,6 +99,7 @@ def schema_of(kind: str) -> dict[str, Any]:
     return crd(KINDS[kind])["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_schema_is_structural_and_everything_in_it_is_bounded(kind: str) -> None:
     for path, node in nodes(schema_of(kind), ""):

@@ -23,6 +23,7 @@ PLAN = Plan(
 GROUP = {"metadata": {"name": "demo", "namespace": "lab", "uid": "1"}}
 
 
+@pytest.mark.slow
 async def test_each_role_runs_its_program_its_server_or_both(members, until, monkeypatch):
     monkeypatch.setitem(SYSTEMS, "PaxosGroup", group_system(PaxosGroup, lambda _: PLAN, endpoints="orders"))
     async with running_lab(members) as lab:

@@ -94,6 +94,7 @@ def test_only_the_holder_can_resign() -> None:
     assert (resigned.holder, resigned.version) == ("", "2")
 
 
+@pytest.mark.slow
 @budget(75)
 @given(data=st.data())
 def test_never_two_hold_it_whatever_is_delayed_or_lost(data: st.DataObject) -> None:

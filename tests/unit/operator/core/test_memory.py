@@ -87,6 +87,7 @@ def started() -> dict[str, list[str]]:
     return report
 
 
+@pytest.mark.slow
 def test_the_operator_starts_without_heavy_modules(started: dict[str, list[str]]) -> None:
     modules = set(started["modules"])
     assert not NEEDED - modules

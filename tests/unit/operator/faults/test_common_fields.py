@@ -167,6 +167,7 @@ async def test_a_fault_on_everything_is_refused(lab: SteppedLab) -> None:
     assert (await lab.step(lab.fault(selector={"labelSelectors": {}})))["reason"] == "SelectsEverything"
 
 
+@pytest.mark.slow
 async def test_a_fault_ends_on_time_while_no_reconcile_runs(lab: SteppedLab) -> None:
     await lab.step(lab.fault(duration="2s"))
     assert injected(lab)

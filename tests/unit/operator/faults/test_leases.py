@@ -152,6 +152,7 @@ class TwoAgents:
         return [each.id for each in self.of[node].sent[-1].injections]
 
 
+@pytest.mark.slow
 async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that_node_is_back(
     clock: ManualClock,
 ) -> None:

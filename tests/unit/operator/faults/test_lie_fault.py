@@ -76,6 +76,7 @@ def test_a_member_lies_while_it_has_the_order_and_confirms_the_end(member: Liar)
         assert not injector.ended()[0].message
 
 
+@pytest.mark.slow
 def test_a_lie_ends_by_itself_when_the_agent_is_gone(member: Liar) -> None:
     with closing(LieInjector(member)) as injector:
         assert injector.apply("owner", [injection(lease_ms=500)])[0].lease_remaining_ms <= 500

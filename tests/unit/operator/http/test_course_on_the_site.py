@@ -28,6 +28,7 @@ window.Worker = class extends Worker {
 RUN_IS_IN_VIEW = "document.querySelector('.scene svg')?.getBoundingClientRect().bottom <= innerHeight"
 
 pytestmark = [
+    pytest.mark.slow,
     pytest.mark.skipif(CHROMIUM is None, reason="needs chromium"),
     pytest.mark.skipif(not LEARN.is_dir(), reason="needs the site: make docs"),
     pytest.mark.timeout(900),

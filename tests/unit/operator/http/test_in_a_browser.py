@@ -30,7 +30,7 @@ from tests.unit.workloads.load.fake_member import serving as serving_member
 from tests.unit.workloads.load.fake_member import store as answers
 from tests.unit.workloads.load.program import LOAD
 
-pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")]
 
 POD_ADDRESS = "127.77.4.1"
 

@@ -20,7 +20,7 @@ from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.example_lab import PREFIX, serving_example
 from tests.unit.operator.judge.sample import sample
 
-pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")]
 
 STAMPS = {
     "cause": Stamp("a'", 1, {"a'": 1}),

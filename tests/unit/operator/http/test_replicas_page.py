@@ -20,6 +20,7 @@ def test_there_is_no_column_for_the_leader() -> None:
     assert [column.name for column in LeaderlessGroup.columns][:2] == ["Ready", "Members"]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
 async def test_replicas_show_their_keys_lag_and_hints(chromium: Browser) -> None:
     counts = [

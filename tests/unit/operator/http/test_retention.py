@@ -82,6 +82,7 @@ async def test_old_runs_go_at_the_start_and_their_folders_with_them(tmp_path: Pa
     assert list((tmp_path / "runs").iterdir()) == []
 
 
+@pytest.mark.slow
 async def test_age_passes_without_new_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(retention, "TIDY_S", 0.05)
     lab = make_lab(tmp_path, **{**ROOMY, "keep_age_s": 60.0})

@@ -94,6 +94,7 @@ async def test_who_is_down_is_down_and_no_other_pod_is_reached(page: aiohttp.Cli
         assert (await page.get(f"/v1/metrics/lab/{other}")).status == 404
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("prometheus") is None, reason="no prometheus on the PATH (Debian has it)")
 async def test_prometheus_finds_all_by_the_lines_that_the_docs_give_and_a_dashboard_shows_it(
     page: aiohttp.ClientSession, tmp_path: Path

@@ -61,6 +61,7 @@ async def test_the_hosts_of_the_configured_addresses_are_taken(tmp_path: object)
             assert (await loads.get("/", headers={"Host": host})).status == 200
 
 
+@pytest.mark.slow
 async def test_every_answer_keeps_browsers_from_framing_and_guessing(lab: Lab) -> None:
     async with serving(lab) as sessions:
         for session in sessions:

@@ -19,6 +19,8 @@ from faultlab_operator.systems import SYSTEMS
 from tests.unit.operator.judge.sample import MEMBERS, SPEC, S, Sample, at
 from tests.unit.operator.judge.short_run import short_run
 
+pytestmark = pytest.mark.slow
+
 
 def calls(f: str, outcome: str | None, *times: int) -> list[Event]:
     value = None if f == "read" else 1

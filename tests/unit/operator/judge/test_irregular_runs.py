@@ -47,6 +47,7 @@ def test_a_run_that_never_started_gives_the_cause_and_how_to_try_again(tmp_path)
 PREVENTED = {"anomaly": "staleRead", "preventedBy": "reads=readIndex"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("expect", "reasons", "expected", "noted"),
     [

@@ -89,6 +89,7 @@ def test_a_split_brain_opens_with_its_lost_writes_their_fault_and_a_command(tmp_
     assert not any(each.damage.onsets_ns for each in verdict.checks if each.damage)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("invocation", "why"),
     [({}, "Redis answers first."), ({"set": ["a=b"]}, ""), ({"alternative": "Wait"}, "")],

@@ -48,6 +48,7 @@ def change(what: Any, by: Any, at_ns: int) -> Event:
     return Event("nemesis", "info", "load", None, msgspec.to_builtins(value), at_ns)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("from_ns", "until_ns", "members", "reason"),
     [
@@ -96,6 +97,7 @@ def test_a_short_pause_is_no_silence(tmp_path: Path) -> None:
     assert not any("no client was active" in reason for reason in judged(made, tmp_path).reasons)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("what", ["stopped", "users", "rate", "statistics"])
 def test_a_load_that_is_changed_from_outside_makes_a_run_inconclusive(tmp_path: Path, what: str) -> None:
     made = sample()
@@ -157,6 +159,7 @@ def test_a_machine_that_managed_less_than_was_wanted_is_reported(tmp_path: Path)
     assert verdict.story[0] == note
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("late_ms", "verdict"), [(100, "Pass"), (300, "Pass"), (900, "Inconclusive")])
 def test_answers_that_are_always_late_do_not_pass_without_a_word(
     tmp_path: Path, late_ms: int, verdict: str

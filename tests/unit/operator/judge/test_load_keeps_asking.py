@@ -43,6 +43,7 @@ def only(endpoint: str, service: Service) -> Service:
     return lambda time, asked: service(time, asked) if asked == endpoint else OK
 
 
+@pytest.mark.slow
 def test_one_endpoint_that_hangs_fails_although_the_others_are_served(tmp_path: Path) -> None:
     service = only("GET /products", hangs(BEGINS, HEALED))
     verdict = verdict_of(tmp_path, service, f"{ERRORS}, {P99}, {AVAILABLE}, {RELATIVE_P99}", **FAST)
@@ -94,6 +95,7 @@ def test_users_who_back_off_after_a_failure_prove_nothing(tmp_path: Path) -> Non
     assert "1 of 10 users sent nothing for most of that time" in verdict.reasons[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("expect", "silent_until"), [(ERRORS, HEALED), (RECOVERED, FOREVER)])
 def test_users_who_wait_for_something_unrecorded_prove_nothing(
     tmp_path: Path, expect: str, silent_until: int
@@ -116,6 +118,7 @@ def test_users_who_always_pause_for_long_are_not_idle(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.slow
 def test_errors_that_come_slowly_do_not_hide_an_outage(tmp_path: Path) -> None:
     service = between(12 * S, 17 * S, UNAVAILABLE._replace(took_ns=900 * MS))
     verdict = verdict_of(tmp_path, service, ERRORS, wait_ms=10)
@@ -233,6 +236,7 @@ DIED = {"running": 5, "died": 5}
 BROKEN = "the load was already broken before any fault: "
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("exception", "settings", "of_sound", "of_weak", "reason"),
     [
@@ -449,6 +453,7 @@ def test_a_request_that_a_shape_cut_off_fails_only_if_it_was_overdue(
     assert judged(made, tmp_path).verdict == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("away", "expect", "when"),
     [((9 * S, HEALED), ERRORS, "during"), ((15 * S, FOREVER), RECOVERED, "after")],
@@ -467,6 +472,7 @@ def test_a_shape_must_not_take_all_users_of_an_endpoint_away(
     assert "10 users ran, of whom the shape took 1 away." in verdict.story
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("url", ["/order/{}", "/order/{}/items", "/order?id={}", "/order/0a1b2c3d-{:04}"])
 def test_a_route_that_hangs_fails_although_each_url_has_another_id(tmp_path: Path, url: str) -> None:
     """As when a Locust file gives no `name=`."""

@@ -76,6 +76,7 @@ def test_nothing_is_reported_of_a_history_that_some_order_explains() -> None:
         assert found(events) == (0, 0), f"seed {seed}"
 
 
+@pytest.mark.slow
 def test_whatever_is_reported_is_reported_of_a_history_without_an_order() -> None:
     accused = 0
     for seed, events in enumerate(histories(3000, forgets=0.3)):
@@ -160,6 +161,7 @@ def test_a_read_that_may_be_late_does_not_take_a_new_write_for_lost() -> None:
     assert [write.value for write in check_durability(operations, lag_ns=20).gone] == ["0,"]
 
 
+@pytest.mark.slow
 def test_a_long_sound_history_has_no_loss_and_no_stale_read() -> None:
     chance, store, events = random.Random(1), {}, []
     for number in range(100_000):

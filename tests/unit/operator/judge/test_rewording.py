@@ -62,6 +62,7 @@ def picture_of(directory: Path) -> list[Any]:
     return [replace(each, message="") if isinstance(each, Mark) else each for each in changes]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", SYSTEMS)
 def test_verdict_tables_and_picture_do_not_depend_on_the_members_words(kind: str, tmp_path: Path) -> None:
     unpack(kind, tmp_path)

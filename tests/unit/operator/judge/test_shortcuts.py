@@ -75,6 +75,7 @@ def test_a_late_period_reads_only_the_seconds_that_reach_into_it() -> None:
     assert [each.index for each in read] == [7, 90, 91]
 
 
+@pytest.mark.slow
 def test_the_bound_on_idle_time_hides_no_silence(monkeypatch: pytest.MonkeyPatch) -> None:
     def reasons(seed: int) -> list[object]:
         rng = Random(seed)

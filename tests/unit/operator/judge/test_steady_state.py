@@ -46,6 +46,7 @@ def results(verdict: VerdictDocument) -> str:
     return " ".join(check.result for check in verdict.checks)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("service", "expected"),
     [
@@ -135,6 +136,7 @@ def test_a_service_that_was_already_unhealthy_is_told_as_such(tmp_path: Path) ->
     assert verdict_of(tmp_path, sick, ERRORS.replace("fault", "before")).verdict == "Fail"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("answer", "failures", "result"),
     [

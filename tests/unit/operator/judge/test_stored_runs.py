@@ -14,6 +14,8 @@ from faultlab_operator.judge.invariants import INVARIANTS
 
 from tests.unit.operator.judge.test_rewording import RUNS, unpack, verdict_of
 
+pytestmark = pytest.mark.slow
+
 RELEASED = json.loads((RUNS / "verdicts.json").read_text())
 
 

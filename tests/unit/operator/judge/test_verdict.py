@@ -65,6 +65,7 @@ def test_proof_counts_also_in_a_run_that_does_not(tmp_path: Path) -> None:
     assert {event["subject"] for event in safety.evidence["events"]} == {"demo-2", "demo-4"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("reason", "advised"),
     [("the load did not start within the timeout of 2m", True), ("the load failed: SyntaxError", False)],
@@ -109,6 +110,7 @@ def test_a_member_that_reports_a_broken_invariant_fails(tmp_path: Path) -> None:
     assert "commit truncated at 17" in verdict.reasons[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
@@ -200,6 +202,7 @@ def _stale(made: Sample, by: str = "system") -> None:
     made.change(spec={**spec, "expect": [{"check": "promisedReads"}]})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("by", "setting"), [("system", "stale"), ("serializable", "serializable")])
 def test_stale_reads_where_no_more_is_promised_are_a_pass(tmp_path: Path, by: str, setting: str) -> None:
     made = sample()

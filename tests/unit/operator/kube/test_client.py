@@ -58,6 +58,7 @@ def cluster(name: str = "demo", **spec: Any) -> dict[str, Any]:
     }
 
 
+@pytest.mark.slow
 async def test_apply_creates_and_then_changes_and_the_cache_knows_at_once(api: Any) -> None:
     _, kube, cache = api
     await kube.apply(cluster(reads="linearizable"))
@@ -186,6 +187,7 @@ async def test_no_server_is_unavailable() -> None:
             await kube.get("RaftCluster", NAMESPACE, "demo")
 
 
+@pytest.mark.slow
 async def test_the_librarys_models_are_not_needed_for_the_image_lacks_them() -> None:
     async with serving(kinds=()) as (_, address):
         running = await asyncio.create_subprocess_exec(

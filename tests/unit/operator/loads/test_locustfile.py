@@ -77,6 +77,7 @@ def test_the_pod_finds_the_files_where_its_configuration_says() -> None:
     assert files == {settings.files: {"text": own["files"], "packed": own["packedFiles"]}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("own", "says"),
     [
@@ -126,6 +127,7 @@ async def test_a_load_waits_for_its_config_map_and_fails_on_an_image_that_is_not
     assert ready(lab)["message"].startswith("the image example/load:1 cannot be pulled: not found")
 
 
+@pytest.mark.slow
 async def test_a_store_takes_no_locustfile(lab: Lab, members: list[Any], until: Any) -> None:
     for member in members:
         member.leader = "demo-0"

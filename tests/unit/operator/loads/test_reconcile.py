@@ -13,7 +13,7 @@ from faultlab.contract.load import Arrival, LoadChange, LoadConfig, LoadOffer, L
 from tests.support.free_ports import free_port
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 
-pytestmark = pytest.mark.usefixtures("short_waits")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("short_waits")]
 
 LOAD_ADDRESS = "127.77.1.1"
 SPEC = {"system": {"kind": "RaftCluster", "name": "demo"}}

@@ -15,7 +15,7 @@ from faultlab_operator.loads.secrets import MOST_BYTES, copy_secrets
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 from tests.unit.operator.systems.existing import test_service as shop
 
-pytestmark = pytest.mark.usefixtures("short_waits")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("short_waits")]
 
 SYSTEM = {"kind": "ExistingSystem", "name": "shop"}
 ENABLED = {"faultlab.dev/load": "enabled"}

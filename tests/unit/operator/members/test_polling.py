@@ -51,6 +51,7 @@ async def hub(http: aiohttp.ClientSession) -> AsyncIterator[MembersHub]:
     await made.close()
 
 
+@pytest.mark.slow
 async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_servers_own_words(
     hub: MembersHub, until: Any
 ) -> None:
@@ -88,6 +89,7 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
     assert seen[0].wall_time == "2026-01-01T00:03:00.000000Z"
 
 
+@pytest.mark.slow
 async def test_a_polled_member_is_polled_slowly_unless_hurried(hub: MembersHub, until: Any) -> None:
     store = FakeStore(primary="elsewhere")
     hub.follow(STORE, NAMES[:1], {NAMES[0]: "10.0.0.0"}, fetch_status=store.fetch_status)

@@ -6,6 +6,7 @@ import time
 from pathlib import Path
 
 import msgspec
+import pytest
 
 from faultlab_operator.api import Scenario
 from faultlab_operator.judge.linearizability import faultlab_checker
@@ -57,6 +58,7 @@ def test_of_a_servers_own_configuration_the_changed_lines_are_shown() -> None:
     assert changed == [("systems[redis].data.redis.conf", "not set", "min 1")]
 
 
+@pytest.mark.slow
 def test_both_runs_have_one_axis_that_counts_from_the_fault(tmp_path: Path) -> None:
     before, after = judged(sample(), tmp_path / "one"), judged(sample(), tmp_path / "other")
     # Verdicts of an earlier release, whose failover is no figure.

@@ -96,6 +96,7 @@ def test_nothing_is_shown_of_a_store_that_reported_nothing() -> None:
     assert heat_map([event for event in hot_store(cured=True) if event.type != "LoadSeen"]) is None
 
 
+@pytest.mark.slow
 def test_a_report_has_the_map_with_its_decisions_and_a_comparison_has_both_in_the_same_colours(
     tmp_path: Path,
 ) -> None:

@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 import msgspec
+import pytest
 import yaml
 
 from faultlab.contract.observatory import Change, Mark, Slice, Tick
@@ -82,6 +83,7 @@ def test_a_long_replay_loses_details_first_and_then_its_end() -> None:
     assert embed_replay(changes, (), -5) is None
 
 
+@pytest.mark.slow
 def test_an_hour_of_trouble_stays_within_two_megabytes(tmp_path: Path) -> None:
     _, verdict = judged(tmp_path)
     made = sample()

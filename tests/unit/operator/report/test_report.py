@@ -75,6 +75,7 @@ def test_report_says_what_happened_and_names_everything(tmp_path: Path) -> None:
         assert expected in page, expected
 
 
+@pytest.mark.slow
 def test_report_shows_the_offending_operations(tmp_path: Path) -> None:
     made = sample()
     made.history += [

@@ -83,6 +83,7 @@ def test_the_replay_counts_as_the_verdict_does(tmp_path: Path, failures: list[st
     assert [each.ready for each in changes if isinstance(each, System)][-1], "pods older than the run are up"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "changes",
     [{}, {"load_started_at": None}, {"history_complete": False}, {"faults": ()}, {"phases": ()}],

@@ -56,6 +56,7 @@ def verdict_of(path: Path, service: Service, expect: str, *machine: Any) -> Verd
     return recounted(measured(service_run(service, expect), *machine), path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("expect", [RECOVERED, P99.replace("fault", "after"), THROUGHPUT])
 @pytest.mark.parametrize(
     ("machine", "expected"),

@@ -45,6 +45,7 @@ def outcomes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
     return answer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("moment", MOMENTS)
 def test_a_disk_that_fills_up_ends_the_run_inconclusive_with_the_reason(
     outcomes: dict[str, Any], moment: str
@@ -63,6 +64,7 @@ def test_a_run_waits_for_room_to_begin_in_and_says_so(outcomes: dict[str, Any]) 
     assert result["after"]["phase"] == "Done"
 
 
+@pytest.mark.slow
 async def test_a_history_that_can_never_be_fetched_ends_the_run_at_once(tmp_path: Path) -> None:
     lab = Lab(tmp_path)
     asked = 0

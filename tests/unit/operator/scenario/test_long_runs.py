@@ -41,6 +41,7 @@ def malformed() -> Sample:
     return made
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("make", [lambda: sample(rate=100), split_brain, malformed])
 def test_a_run_on_disk_gets_the_same_verdict_and_replay(
     make: Callable[[], Sample], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -126,6 +127,7 @@ async def test_a_closed_loop_ends_while_its_history_fits(
     assert status["checks"][0]["result"] == "pass"
 
 
+@pytest.mark.slow
 async def test_a_transfer_may_outlast_the_final_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
     monkeypatch.setattr(transfer, "WAIT_S", 0)
@@ -147,6 +149,7 @@ async def test_a_transfer_may_outlast_the_final_read(tmp_path: Path, monkeypatch
     assert read_record(directory).reasons == ()
 
 
+@pytest.mark.slow
 async def test_a_dead_judge_leaves_the_history_and_a_command(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

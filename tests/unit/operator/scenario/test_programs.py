@@ -15,6 +15,7 @@ from faultlab_operator.systems.existing import redis
 from tests.unit.operator.scenario.surroundings import LEADS, NAMESPACE, JudgeHere, Lab, run
 
 
+@pytest.mark.slow
 async def test_verdict_terminal_and_report_name_every_version_and_substitution(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -39,6 +39,7 @@ async def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     return Lab(tmp_path)
 
 
+@pytest.mark.slow
 async def test_a_run_ends_with_a_verdict_its_files_and_a_clean_namespace(tmp_path: Path) -> None:
     lab = Lab(tmp_path)  # with the judge as the process that it is
     key = await lab.scenario()

@@ -15,6 +15,8 @@ from faultlab.history import Event, Operation, pair_events
 
 from tests.support.budget import budget, seeds
 
+pytestmark = pytest.mark.slow
+
 BruteForce = Callable[[str, Sequence[Operation]], bool]
 Before = Callable[[Operation, Operation], bool]
 EveryOrder = Callable[[str, Sequence[Operation], Before], bool]

@@ -17,7 +17,7 @@ from faultlab.history import Event
 
 from tests.support.budget import seeds
 
-pytestmark = pytest.mark.seeds
+pytestmark = [pytest.mark.slow, pytest.mark.seeds]
 REFUSED = object()
 """The answer to an operation that cannot happen in this state."""
 

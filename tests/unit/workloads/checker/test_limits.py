@@ -28,12 +28,14 @@ def test_out_of_time_is_unknown_and_says_so(history: History) -> None:
     assert found.window == ()
 
 
+@pytest.mark.slow
 def test_out_of_memory_is_unknown_and_says_so(history: History) -> None:
     found = check(hopeless(history), "cas-register", time_limit_s=60, memory_limit_mb=1)
     assert found.result == "unknown"
     assert "out of memory: more than 1 MiB, at k" in found.message
 
 
+@pytest.mark.slow
 def test_a_hard_key_does_not_hide_that_another_is_invalid(history: History) -> None:
     easy = history((900, "read", 5, 0, 1, "ok", 5, "z"))
     found = check([*hopeless(history), *easy], "cas-register", time_limit_s=30)

@@ -11,6 +11,8 @@ from faultlab.history.synthetic import Workload, generate
 from faultlab.history.table import OperationTable
 from faultlab_operator.judge import lost_writes
 
+pytestmark = pytest.mark.slow
+
 SEEDS = 60
 
 

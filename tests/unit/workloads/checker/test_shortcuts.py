@@ -41,6 +41,7 @@ def answer(events: Any, model: str = "cas-register", **options: Any) -> Any:
         return str(error), error.event
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("values", [None, 3])
 def test_zones_are_exact_and_the_walk_is_sound(values: int | None) -> None:
     seen: Counter[object] = Counter()
@@ -92,6 +93,7 @@ def test_the_direct_proof_accepts_nothing_that_the_general_path_refuses(
     assert quick == [answer(*case) for case in cases]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("values", [None, 3])
 def test_runs_of_lone_operations_change_no_verdict(
     values: int | None, monkeypatch: pytest.MonkeyPatch
@@ -117,6 +119,7 @@ def on_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(buckets, "MAX_GROUP_BUCKETS", 3)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("on_disk")
 @pytest.mark.parametrize("variant", ["plain", "tuples", "uncertain", "unknown operation"])
 def test_a_stream_on_disk_gets_the_result_of_a_list(variant: str) -> None:

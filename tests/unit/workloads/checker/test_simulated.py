@@ -27,6 +27,7 @@ WORKLOADS: dict[str, tuple[str, Workload]] = {
 }  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", WORKLOADS)
 @pytest.mark.parametrize("seed", range(6))
 def test_a_linearizable_store_is_judged_valid(name: str, seed: int) -> None:
@@ -125,6 +126,7 @@ print(found.result, found.key, found.message, [o.index for o in found.window], f
 """
 
 
+@pytest.mark.slow
 def test_the_verdict_does_not_depend_on_the_hash_seed() -> None:
     outputs = {
         subprocess.run(

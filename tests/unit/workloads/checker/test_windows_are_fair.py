@@ -18,6 +18,8 @@ from faultlab.history.synthetic import Apply, Workload, counter, generate, regis
 
 from tests.support.budget import seeds
 
+pytestmark = pytest.mark.slow
+
 
 def listed(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
     """A list as the lab's load records it."""

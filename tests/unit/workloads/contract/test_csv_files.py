@@ -35,6 +35,7 @@ def test_text_is_escaped_once_and_numbers_stay(name: str, written: str) -> None:
     assert without_formulas(escaped) == escaped
 
 
+@pytest.mark.slow
 def test_every_table_on_the_page_of_a_load_is_escaped(tmp_path: Path, unused_tcp_port: int) -> None:
     code = """
         from locust import HttpUser, constant, task

@@ -23,6 +23,8 @@ from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.scenario.dry_run import unsupported_expectations
 from faultlab_operator.scenario.resource import Scenario
 
+pytestmark = pytest.mark.slow
+
 NAMES = catalogue.names()
 SOAK_SEEDS = range(2, 22)
 PLACEHOLDER = re.compile(rf"\{{(first\.|second\.)?[a-z]+_\w+|\$[a-z]|{play.NOT_MEASURED}")

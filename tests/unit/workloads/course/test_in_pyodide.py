@@ -54,6 +54,7 @@ def simulated() -> list[Any]:
     return [lesson for lesson in map(catalogue.load, catalogue.names()) if lesson.simulated]
 
 
+@pytest.mark.slow
 @needs_site
 def test_a_lesson_on_each_system_has_the_same_hash() -> None:
     by_system = {lesson.experiment()["system"]: lesson for lesson in simulated()}

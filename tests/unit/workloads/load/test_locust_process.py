@@ -25,6 +25,8 @@ from tests.support.concurrently import concurrently
 from tests.unit.workloads.load.fake_member import Answer, FakeMember, serving, store
 from tests.unit.workloads.load.program import COMMAND, LOAD, TIMEOUT_S, fetch, running, wait_until
 
+pytestmark = pytest.mark.slow
+
 
 def _config(path: Path, fakes: list[FakeMember], **settings: Any) -> Path:
     config = path / "config.json"

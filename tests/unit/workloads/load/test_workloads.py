@@ -86,6 +86,7 @@ def test_the_final_read_has_every_key_that_was_drawn(name: str) -> None:
     assert drawn <= {read.key for read in last}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name, workload in WORKLOADS.items() if workload.model])
 @pytest.mark.parametrize("lab", [False, True])
 def test_its_model_and_the_labs_accept_what_members_did_and_find_what_they_lost(

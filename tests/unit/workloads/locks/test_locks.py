@@ -81,6 +81,7 @@ class Trio(NamedTuple):
         self.servers[number].wait()
 
 
+@pytest.mark.slow
 def test_one_holds_it_at_a_time_and_the_next_gets_it_when_it_is_released(two: Pair) -> None:
     one, other = two
     first = one.acquire("shared", LEASE_S, None)
@@ -94,6 +95,7 @@ def test_one_holds_it_at_a_time_and_the_next_gets_it_when_it_is_released(two: Pa
     other.release(second)
 
 
+@pytest.mark.slow
 def test_a_lock_outlives_its_lease_only_while_it_is_extended(urls: dict[str, str]) -> None:
     concurrently(partial(_outlives_its_lease_while_extended, urls), BACKENDS)
 
@@ -123,6 +125,7 @@ def three(tmp_path: Path) -> Iterator[Trio]:
         yield Trio(ports, [stack.enter_context(redis(port, tmp_path)) for port in ports], tmp_path)
 
 
+@pytest.mark.slow
 def test_redlock_holds_with_a_majority_and_not_without(three: Trio) -> None:
     with locker(three.url(), LEASE_S, TIMEOUT_S) as lock:
         hold = lock.acquire("x", LEASE_S, 1.0)
@@ -192,6 +195,7 @@ def test_a_free_lock_of_etcd_is_had_at_once_though_the_last_holds_lease_is_over(
         one.release(one.acquire("idle", LEASE_S, 0.0))
 
 
+@pytest.mark.slow
 def test_a_member_of_etcd_that_says_nothing_is_left_for_another(urls: dict[str, str]) -> None:
     """Whether or not what it was asked is done, no place in the queue is taken twice, and none left over."""
     concurrently(partial(_silent_member_is_left, urls), ["requests", "answers"])
@@ -237,6 +241,7 @@ def _silent_member_is_left(urls: dict[str, str], lost: str) -> None:
             other.release(other.acquire(name, LONG_S, 0.0))
 
 
+@pytest.mark.slow
 def test_who_waits_for_etcds_lock_for_longer_than_the_lease_keeps_the_place(urls: dict[str, str]) -> None:
     with ExitStack() as stack:
         first, second, third = (stack.enter_context(locker(urls["etcd"], 2.0)) for _ in range(3))
@@ -252,6 +257,7 @@ def test_who_waits_for_etcds_lock_for_longer_than_the_lease_keeps_the_place(urls
         third.release(third.acquire("long", 1.0, 0.0))
 
 
+@pytest.mark.slow
 def test_each_member_of_etcd_is_reached_by_its_own_name(urls: dict[str, str], tmp_path: Path) -> None:
     """Though all have another name in common, as the pods of a service have in the embedded world."""
     url = urls["etcd"].replace("127.0.0.1", "member.all")
@@ -393,6 +399,7 @@ def lock(*arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
 
 
+@pytest.mark.slow
 def test_a_command_runs_under_a_lock_and_ends_with_it(tmp_path: Path) -> None:
     port = free_port()
     url = f"redis://127.0.0.1:{port}"
@@ -422,6 +429,7 @@ def test_a_command_runs_under_a_lock_and_ends_with_it(tmp_path: Path) -> None:
     assert "1 of 1 servers did not answer" in gone.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT])
 def test_a_signal_goes_to_the_command_and_the_lock_is_held_until_it_ends(
     signum: signal.Signals, urls: dict[str, str]
@@ -448,6 +456,7 @@ def test_a_signal_goes_to_the_command_and_the_lock_is_held_until_it_ends(
         other.release(other.acquire(name, LEASE_S, 0.0))
 
 
+@pytest.mark.slow
 def test_the_lock_of_etcd3_waits_expires_and_reports_its_loss(urls: dict[str, str]) -> None:
     """In a process of its own, because etcd3 needs protobuf's pure-Python implementation."""
     program = """

@@ -160,6 +160,7 @@ class Client(RaftLock):
         return world.carry_out(commands)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("trouble", [0.0, 0.1])
 @pytest.mark.parametrize("seed", range(10))
 def test_one_holds_it_at_a_time_and_each_has_a_greater_index_as_its_token(

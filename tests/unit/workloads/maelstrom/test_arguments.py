@@ -124,6 +124,7 @@ def test_further_faults_get_a_run_of_their_own_and_a_topology_goes_into_all(read
     assert runs[0].nodes == numbered(25)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "says"),
     [

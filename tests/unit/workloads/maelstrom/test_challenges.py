@@ -51,6 +51,7 @@ def test_every_challenge_and_workload_has_a_correct_node_and_two_broken_ones():
     assert all(len(each.broken) >= 2 for each in SUBJECTS.values())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "node", "expected"), [*CASES, *OTHER_SOLUTIONS])
 def test_a_shortened_run_tells_correct_from_broken(name, node, expected):
     runs = [

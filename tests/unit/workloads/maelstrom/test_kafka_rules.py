@@ -203,6 +203,7 @@ class First(Latest):
 LOAD = short("kafka", concurrency="3", rate=400)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("node", [Latest, Highest])
 @pytest.mark.parametrize("seed", range(2))
 def test_a_node_may_keep_the_latest_commit_or_the_highest(node, seed):

@@ -27,6 +27,8 @@ from faultlab_cli.main import app
 
 from tests.support import ROOT
 
+pytestmark = pytest.mark.slow
+
 TIMEOUT_S = 60
 ECHO = ("-w", "echo", "--node-count", "1", "--time-limit", "0.1")
 SCRIPT = """

@@ -9,6 +9,8 @@ from faultlab.maelstrom.options import Options, numbered
 
 from tests.unit.workloads.maelstrom.virtual import judged, variant
 
+pytestmark = pytest.mark.slow
+
 PUBLISHED = [
     # Topology, latency; messages per operation; median, 95 % and maximum of the stable latency, in ms.
     ("grid", 100, 27.8, (452, 656, 791)),

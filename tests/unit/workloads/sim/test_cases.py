@@ -23,6 +23,8 @@ from faultlab.systems.simulations import simulation_of
 from faultlab_cli import campaigns
 from faultlab_cli.main import app
 
+pytestmark = pytest.mark.slow
+
 RULE = "commitWithoutMajority"
 
 

@@ -15,6 +15,7 @@ def _trace(system: str, seed: int) -> list[TraceEvent]:
     return events
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("system", ["raft", "shards", "paxos"])
 def test_a_member_knows_what_its_messages_brought_and_nothing_else(system: str) -> None:
     sent: dict[int, dict[str, int]] = {}

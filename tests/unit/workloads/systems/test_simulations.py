@@ -4,6 +4,8 @@ import pytest
 
 from faultlab.systems.simulations import simulation_of
 
+pytestmark = pytest.mark.slow
+
 HASHES_OF_SEED_1 = {
     "raft": "2cbf3d4a1ff23a662d3b1980e7d1717e",
     "shards": "0da25921ee969404b6537f7fc159dae5",

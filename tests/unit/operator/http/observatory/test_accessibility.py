@@ -25,7 +25,7 @@ axe.run(document, {resultTypes: ['violations'], %s}).then(found => found.violati
     [id, ...nodes.slice(0, 4).map(node => node.html.slice(0, 150) + ' ' + node.failureSummary)].join('\\n')))
 """
 
-pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")]
 
 
 @pytest_asyncio.fixture

@@ -182,6 +182,7 @@ async def test_what_the_api_server_refuses_is_reported_in_its_words(
     assert await refusal(page, PAUSE) == (422, "the spec is wrong\n")
 
 
+@pytest.mark.slow
 async def test_an_operator_that_has_just_lost_its_lock_is_waited_for(
     page: aiohttp.ClientSession, kube: FakeKube
 ) -> None:

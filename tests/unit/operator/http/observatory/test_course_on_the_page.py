@@ -21,7 +21,11 @@ from tests.unit.operator.http.student import Student
 
 LESSON = "leader-cut-off"
 
-pytestmark = [pytest.mark.skipif(CHROMIUM is None, reason="needs chromium"), pytest.mark.timeout(900)]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(CHROMIUM is None, reason="needs chromium"),
+    pytest.mark.timeout(900),
+]
 
 
 @dataclass

@@ -100,6 +100,7 @@ async def test_a_lesson_on_real_servers_has_its_recording(page: aiohttp.ClientSe
     assert await got(page, f"{PATH}/run?set=replication=quorum") == as_json(expected)
 
 
+@pytest.mark.slow
 async def test_a_child_simulates_the_same_run_as_the_terminal(page: aiohttp.ClientSession) -> None:
     lesson = catalogue.load("leader-cut-off")
     settings = lesson.other()
@@ -162,6 +163,7 @@ async def test_a_run_is_followed_until_it_can_have_no_verdict(
     assert "deleted" in await got(page, path, 422)
 
 
+@pytest.mark.slow
 async def test_a_judged_run_is_played_only_as_what_it_was(page: aiohttp.ClientSession, lab: Lab) -> None:
     write_run(lab.keep(SCENARIO, "good"))
     played = await got(page, f"{PATH}/live/good")
@@ -170,6 +172,7 @@ async def test_a_judged_run_is_played_only_as_what_it_was(page: aiohttp.ClientSe
     assert "not a run of" in await got(page, f"{PATH}/live/good?set=replication=quorum", 422)
 
 
+@pytest.mark.slow
 async def test_an_inconclusive_run_gets_its_reason_and_no_lesson(
     page: aiohttp.ClientSession, lab: Lab
 ) -> None:

@@ -14,6 +14,8 @@ from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.example_lab import PAGE, PREFIX, ExampleLab, serving_example
 from tests.unit.operator.http.pages_lab import until
 
+pytestmark = pytest.mark.slow
+
 SEEK = "(s => { s.value = %d; s.dispatchEvent(new Event('input')) })(document.querySelector('[type=range]'))"
 
 

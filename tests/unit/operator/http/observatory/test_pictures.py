@@ -20,7 +20,7 @@ from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.example_lab import PREFIX, serving_example
 from tests.unit.operator.http.labels import FLAWS
 
-pytestmark = pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(CHROMIUM is None, reason="needs chromium")]
 
 LARGE = [
     ("RaftCluster", {"replicas": 7}),

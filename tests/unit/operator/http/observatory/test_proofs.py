@@ -84,6 +84,7 @@ def test_checks_without_evidence_prove_nothing() -> None:
     assert not list(proofs_of([CheckRecord("failover", "fail", 1, 1.0, "too slow")], SINCE_MS))
 
 
+@pytest.mark.slow
 async def test_a_run_differs_from_another_by_its_settings(tmp_path: Path) -> None:
     lab = make_lab(tmp_path)
     for uid in ("one", "two"):

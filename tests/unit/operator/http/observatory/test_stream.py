@@ -92,6 +92,7 @@ async def first_lab(page: aiohttp.ClientSession) -> Lab:
     return msgspec.json.decode(await (await page.get("/v1/lab")).read(), type=Lab)
 
 
+@pytest.mark.slow
 async def test_a_leader_change_is_out_at_once(page: aiohttp.ClientSession, lab: Room) -> None:
     lab.cache.put(cluster())
     async with page.get("/v1/lab/stream") as answer:
@@ -142,6 +143,7 @@ async def test_a_fault_has_its_edges_while_it_is_active(page: aiohttp.ClientSess
         assert [(edge.source, edge.target) for edge in fault.edges] == [("demo-0", "demo-1")]
 
 
+@pytest.mark.slow
 async def test_a_run_and_its_load_are_reported(page: aiohttp.ClientSession, lab: Room) -> None:
     lab.scenario("run", "5", "Fault", startedAt=format_time(NOW))
     lab.cache.put(

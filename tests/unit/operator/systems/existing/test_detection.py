@@ -138,6 +138,7 @@ async def test_a_primary_leads_those_that_replicate_it_until_another_is_promoted
     assert (reported.role, reported.leads) == ("slave", True), "whatever the members say"
 
 
+@pytest.mark.slow
 async def test_etcd_members_agree_on_their_leader_and_its_term(
     stores: Stores, http: aiohttp.ClientSession
 ) -> None:
@@ -152,6 +153,7 @@ async def test_etcd_members_agree_on_their_leader_and_its_term(
     assert all(each.term and each.version.startswith("3.") for each in statuses)
 
 
+@pytest.mark.slow
 async def test_an_etcd_that_wants_a_user_is_asked_as_that_user(
     stores: Stores, http: aiohttp.ClientSession
 ) -> None:
@@ -189,6 +191,7 @@ async def test_a_redis_that_wants_a_password_says_which_is_missing_or_wrong(
     await make_poller(http, "redis", port, Login("default", "right")).knock(external)
 
 
+@pytest.mark.slow
 async def test_what_speaks_something_else_is_named_with_what_to_write(
     stores: Stores, http: aiohttp.ClientSession
 ) -> None:

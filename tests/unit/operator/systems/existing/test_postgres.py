@@ -69,6 +69,7 @@ async def start(stores: Stores, folder: Path, port: int) -> str:
     return certificates.ca.decode()
 
 
+@pytest.mark.slow
 async def test_a_primary_and_its_replica(
     stores: Stores, http: aiohttp.ClientSession, tmp_path: Path, until: Any
 ) -> None:

@@ -17,6 +17,8 @@ from faultlab_operator.systems.existing.resp import ask
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
 from tests.unit.operator.systems.existing.stores import Stores, free_port, stores_in
 
+pytestmark = pytest.mark.slow
+
 KEY = Key("ExistingSystem", NAMESPACE, "guest")
 ADDRESSES = ("127.78.2.1", "127.78.2.2", "127.78.2.3")
 

@@ -77,6 +77,7 @@ async def test_pods_of_several_deployments_are_members_and_are_followed_when_rep
     assert not lab.services.members.settled(KEY)
 
 
+@pytest.mark.slow
 async def test_what_is_wrong_with_the_service_is_reported(lab: Lab, until: Any) -> None:
     make_pod(lab, "web", "aaaaa")
     make_service(lab)

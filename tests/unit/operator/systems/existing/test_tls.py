@@ -24,6 +24,8 @@ from tests.unit.operator.lab import NAMESPACE, running_lab
 from tests.unit.operator.systems.existing.stores import Stores, free_port, stores_in
 from tests.unit.operator.systems.existing.test_reconcile import apply, make_pod, read_condition
 
+pytestmark = pytest.mark.slow
+
 HERE = "127.78.4.1"
 NAME = "store.lab.svc"
 POD = ExternalPod("store-0", HERE, ready=True)

@@ -127,6 +127,7 @@ def test_nothing_is_confirmed_while_anything_is_under_way(configuration: Configu
 sets = st.sampled_from([1, 3, 5, 7, 9]).map(lambda count: list(member_names("demo", count)))
 
 
+@pytest.mark.slow
 @given(sets, st.one_of(st.just([]), sets), st.integers(1, 9), st.booleans(), st.sampled_from([1, 3, 5]))
 def test_pods_of_whoever_is_named_stay_and_evictions_cost_no_majority(
     voters: list[str], outgoing: list[str], pods_now: int, shrink: bool, wanted: int

@@ -164,6 +164,7 @@ async def test_a_foreign_statefulset_of_the_same_name_is_left_alone(lab: Lab, un
     assert lab.get("StatefulSet", "demo")["spec"]["replicas"] == 0  # type: ignore[index]
 
 
+@pytest.mark.slow
 async def test_a_changed_setting_is_rolled_out_one_member_at_a_time_and_the_leader_last(
     lab: Lab, members: list[Any], until: Any
 ) -> None:
@@ -176,6 +177,7 @@ async def test_a_changed_setting_is_rolled_out_one_member_at_a_time_and_the_lead
     assert lab.deleted_pods == ["demo-2", "demo-0", "demo-1"]
 
 
+@pytest.mark.slow
 async def test_a_rollout_waits_for_a_member_that_is_behind(lab: Lab, members: list[Any], until: Any) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {"electionTimeout": "500ms"})
@@ -246,6 +248,7 @@ async def test_a_stateful_set_that_somebody_scaled_is_put_right_at_once(
     await until(lambda: (lab.get("StatefulSet", "demo") or {})["spec"]["replicas"] == 3, within_s=2)
 
 
+@pytest.mark.slow
 async def test_the_members_run_the_specs_image_and_another_one_is_rolled_out(
     lab: Lab, members: list[Any], until: Any
 ) -> None:
@@ -265,6 +268,7 @@ async def test_the_members_run_the_specs_image_and_another_one_is_rolled_out(
     await until(lambda: "RolledOut" in [reason for reason, _ in lab.events("demo")])
 
 
+@pytest.mark.slow
 async def test_a_pod_that_is_not_ready_is_waited_for_by_the_rollout_and_by_the_clusters_ready(
     lab: Lab, members: list[Any], until: Any
 ) -> None:

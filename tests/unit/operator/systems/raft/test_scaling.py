@@ -144,6 +144,7 @@ async def test_no_pod_is_made_under_an_id_that_may_be_lost_with_its_leader(
     assert ids(lab)["demo-4"] == "demo-4#1"
 
 
+@pytest.mark.slow
 async def test_pods_go_only_once_their_members_have_no_part_and_their_volumes_go_with_them(
     lab: Lab, five: list[Any], until: Any
 ) -> None:
@@ -170,6 +171,7 @@ async def test_pods_go_only_once_their_members_have_no_part_and_their_volumes_go
     await until(lambda: is_ready(lab))
 
 
+@pytest.mark.slow
 async def test_members_that_a_cut_off_leader_believes_to_be_gone_keep_their_pods(
     lab: Lab, five: list[Any], until: Any
 ) -> None:
@@ -268,6 +270,7 @@ async def test_without_a_leader_the_members_stay_as_they_are_and_go_on_when_ther
     await until(lambda: settled(lab).get("status") == "True" and pods_wanted(lab) == 5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lost", ["demo-1", "demo-2"])
 async def test_a_member_that_lost_its_data_is_replaced_under_a_new_id(
     lab: Lab, five: list[Any], until: Any, lost: str
@@ -298,6 +301,7 @@ async def test_a_member_that_lost_its_data_is_replaced_under_a_new_id(
     await until(lambda: any(f"new: {lost}#2" in text for text in messages(lab, "MembershipChanged")))
 
 
+@pytest.mark.slow
 async def test_only_one_is_replaced_at_a_time_and_none_without_a_majority_of_the_others(
     lab: Lab, five: list[Any], until: Any
 ) -> None:
@@ -315,6 +319,7 @@ async def test_only_one_is_replaced_at_a_time_and_none_without_a_majority_of_the
     assert (raft.orders, lab.deleted_pods) == ([], [])
 
 
+@pytest.mark.slow
 async def test_a_member_that_fell_for_another_reason_is_not_replaced(
     lab: Lab, five: list[Any], until: Any
 ) -> None:
@@ -342,6 +347,7 @@ async def test_a_replacement_goes_on_where_an_operator_left_it(lab: Lab, five: l
     assert ids(lab)["demo-1"] == "demo-1#2"
 
 
+@pytest.mark.slow
 async def test_a_rollout_has_the_leader_hand_over_before_it_is_restarted(
     lab: Lab, five: list[Any], until: Any
 ) -> None:

@@ -125,6 +125,7 @@ async def test_new_settings_are_resent_until_applied_and_restart_no_node(
     assert len({proof for node in nodes for proof in node.proofs}) == 1
 
 
+@pytest.mark.slow
 async def test_nodes_that_join_are_reported_once_they_answer(lab: Lab, nodes: list[Any], until: Any) -> None:
     store = FakeStore(nodes, 4)
     await begin(lab, until, {})
@@ -149,6 +150,7 @@ async def test_nodes_that_join_are_reported_once_they_answer(lab: Lab, nodes: li
     assert status(lab)["replicas"] == 6
 
 
+@pytest.mark.slow
 async def test_nodes_that_leave_give_everything_away_before_their_pods_and_volumes_go(
     lab: Lab, nodes: list[Any], until: Any
 ) -> None:

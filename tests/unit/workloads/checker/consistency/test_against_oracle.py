@@ -17,7 +17,7 @@ from tests.unit.workloads.checker.consistency.notation import events_of
 from tests.unit.workloads.checker.consistency.oracle import GUARANTEES, Txn, allows
 from tests.unit.workloads.checker.consistency.random_histories import random_history
 
-pytestmark = pytest.mark.seeds
+pytestmark = [pytest.mark.slow, pytest.mark.seeds]
 ORDERED = [model for model in CONSISTENCY_MODELS if model != "eventual"]
 KINDS = pytest.mark.parametrize("transactional", [False, True], ids=["operations", "transactions"])
 S = 10**9

@@ -14,6 +14,8 @@ from faultlab.checker.consistency.result import Budget
 from faultlab.history import Event, HistoryError, Operation, pair_events
 from faultlab.history.synthetic import Workload, generate, string
 
+pytestmark = pytest.mark.slow
+
 SEEDS = 3000
 KINDS = pytest.mark.parametrize("kind", ["registers", "strings", "lists"])
 CHANGES: dict[str, list[Any]] = {

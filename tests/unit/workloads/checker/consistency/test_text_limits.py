@@ -7,6 +7,7 @@ import pytest
 from faultlab.history import HistoryError, limits, read_events
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["w({},1,0,7)\n", "w {} 1\n"])
 def test_a_transaction_is_limited_like_one_event(tmp_path: Path, step: str) -> None:
     file, line = tmp_path / "history", step.format("k" * 1024)

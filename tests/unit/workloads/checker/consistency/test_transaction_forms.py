@@ -78,6 +78,7 @@ def judged(folder: Path, text: str, consistency: str, model: str = "mixed") -> d
     return json.loads(out.getvalue())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("syntax", SYNTAXES)
 @pytest.mark.parametrize("form", FORMS)
 def test_a_long_fork_is_found_and_its_sound_twin_passes(tmp_path: Path, form: str, syntax: str) -> None:

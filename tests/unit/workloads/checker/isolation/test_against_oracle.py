@@ -10,6 +10,8 @@ from faultlab.checker.isolation import LEVELS, check_isolation, draw, explain
 
 from tests.unit.workloads.checker.isolation.oracle import meets, random_history
 
+pytestmark = pytest.mark.slow
+
 SEEDS = range(int(120 * float(os.environ.get("FAULTLAB_FUZZ") or 1)))
 
 

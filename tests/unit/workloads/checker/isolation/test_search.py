@@ -49,6 +49,7 @@ def test_what_needs_no_search_is_decided_without_time() -> None:
     assert found.levels["read-committed"] == "valid"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lag", [0, 30], ids=["fresh reads", "readers on a replica"])
 @pytest.mark.parametrize("level", ["serializable", "snapshotIsolation"])
 def test_a_long_history_of_registers_takes_a_few_steps_for_each_transaction(level: str, lag: int) -> None:

@@ -7,6 +7,8 @@ import pytest
 from faultlab.course.exercises import catalogue
 from faultlab.course.exercises.checking import check
 
+pytestmark = pytest.mark.slow
+
 EXERCISES = {exercise.name: exercise for exercise in catalogue()}
 KEY = "return f'{order.id}:{action}'"
 ONCE = "return await self.commit(order, once(key), *effects)"

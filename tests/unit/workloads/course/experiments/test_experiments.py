@@ -133,6 +133,7 @@ def test_lost_messages_are_named_by_who_misses_them() -> None:
     assert exchange(arrows) == "a and b send M to x and y. Nothing arrives at y."
 
 
+@pytest.mark.slow
 def test_experiments_import_nothing_that_a_browser_lacks() -> None:
     code = (
         "import sys; sys.modules.update(dict.fromkeys(['pydantic', 'greenlet', 'hiredis', 'yaml', 'redis']));"

@@ -79,6 +79,7 @@ def check_design(designs: dict[tuple[str, Value], dict[str, Value]], seed: int) 
         assert {fact: facts.get(fact) for fact in designed} == designed, (name, value, seed)
 
 
+@pytest.mark.slow
 def test_each_script_shows_what_its_lesson_is_about() -> None:
     check_design(QUICK, 1)
 

@@ -11,6 +11,7 @@ from faultlab.history.operations import Operation
 S = 1_000_000_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "value", "expected", "step"),
     [

@@ -65,6 +65,7 @@ def test_otherwise_the_outcome_is_unknown(answers: list[Any], over: Event) -> No
         ask(answers, over)
 
 
+@pytest.mark.slow
 def test_a_silent_member_blocks_nobody_when_gevent_patches_after_the_import() -> None:
     """That is the order in a load pod."""
     program = """

@@ -20,6 +20,8 @@ from faultlab.load.login import Login
 from tests.unit.workloads.load.fake_member import serving
 from tests.unit.workloads.load.stores import Load, etcd, members
 
+pytestmark = pytest.mark.slow
+
 REGISTERS = Mix(read=50, write=30, cas=20)
 WRITES = Mix(read=0, write=1)
 HEADER = {"header": {"raft_term": "3"}}

@@ -50,6 +50,7 @@ def test_all_operations_on_a_real_redis_have_an_order(tmp_path: Path) -> None:
     assert check(events, "mixed").result == "valid"
 
 
+@pytest.mark.slow
 def test_clients_send_to_whom_their_home_takes_for_the_primary(tmp_path: Path) -> None:
     """Also where there are two of them, as while a cut lasts; and the history names whom they sent to."""
     (tmp_path / "b").mkdir()
@@ -150,6 +151,7 @@ def _as_redis(reply: bytes | None) -> Callable[[list[bytes]], bytes | None]:
     return lambda command: greeting.get(command[0], reply)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("reply", "outcome"),
     [

@@ -46,6 +46,7 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Nodes]:
         yield made
 
 
+@pytest.mark.slow
 def test_slots_are_those_of_redis(nodes: Nodes) -> None:
     for key in ("plain", "{user}.name", "a{}b{c}", "a{b", "a{{b}}", "}a{b}"):
         assert slot_of(key) == ask(nodes[0], "CLUSTER", "KEYSLOT", key)

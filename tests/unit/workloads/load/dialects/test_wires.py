@@ -8,6 +8,8 @@ import pytest
 
 from tests.unit.workloads.load.fake_member import serving
 
+pytestmark = pytest.mark.slow
+
 SCRIPT = """
 from gevent import monkey; monkey.patch_all()
 import json, sys, time

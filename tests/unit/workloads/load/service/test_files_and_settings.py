@@ -16,6 +16,8 @@ from tests.unit.workloads.load.program import fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
 
+pytestmark = pytest.mark.slow
+
 CONF = """
 # a comment
 [runtime]

@@ -11,6 +11,8 @@ from tests.unit.workloads.load.program import fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
 
+pytestmark = pytest.mark.slow
+
 AUDITS = """
     import gevent
     from locust import HttpUser, TaskSet, constant, events, tag, task

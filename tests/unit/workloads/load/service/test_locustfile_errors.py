@@ -103,6 +103,7 @@ def line_of(mark: str) -> int:
     return next(number for number, line in enumerate(lines, 1) if line.endswith(f"# {mark}"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [1, pytest.param(2, marks=pytest.mark.soak)])
 def test_each_exception_counts_once_and_is_reported_with_its_line(
     tmp_path: Path, workers: int, unused_tcp_port: int

@@ -192,6 +192,7 @@ ROUTES = """/ /faultlab/status /faultlab/history /faultlab/timeline /logs /excep
     /stats/requests /stats/requests/csv /stats/failures/csv /stats/report"""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [1, 2])
 def test_no_secret_leaves_the_load(
     tmp_path: Path, unused_tcp_port: int, monkeypatch: pytest.MonkeyPatch, workers: int
@@ -223,6 +224,7 @@ def test_no_secret_leaves_the_load(
     assert b'"pin"' not in outputs["/"], "the form would send the placeholder back"
 
 
+@pytest.mark.slow
 def test_a_load_with_a_placeholder_does_not_start(tmp_path: Path) -> None:
     config = _config(tmp_path, 9, CARELESS, {"settings": {"pin": PLACEHOLDER}})
     ended = LOAD.run(["--config", config])

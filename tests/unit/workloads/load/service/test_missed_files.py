@@ -24,6 +24,8 @@ from tests.unit.workloads.load.program import LOAD, fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
 
+pytestmark = pytest.mark.slow
+
 IMPORTS = """
 import os, sys
 from pathlib import Path

@@ -24,6 +24,8 @@ from faultlab.history.operations import Operation, pair_events
 from tests.unit.workloads.load.program import COMMAND, fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import SLOW_S, Service, serving
 
+pytestmark = pytest.mark.slow
+
 PLAIN = """
     import time
 

@@ -18,6 +18,8 @@ from tests.unit.workloads.load.program import fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _at_least, _config
 
+pytestmark = pytest.mark.slow
+
 CODE = """
     from locust import HttpUser, constant, events, task
 

@@ -41,6 +41,7 @@ async def running(system, config, *names):
         yield members[0], lambda command: client.execute_command(*command.split())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("faulty", "values"), [("backup", [b"1", b"2"]), ("primary", [b"1", None])])
 async def test_the_table_survives_a_restart_and_a_rule_breaks_only_its_member(tmp_path, faulty, values):
     config = config_of(tmp_path, "primary", "backup", member_rules={faulty: "tearWrites"})

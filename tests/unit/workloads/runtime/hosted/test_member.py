@@ -98,6 +98,7 @@ async def test_a_group_agrees_and_says_so_and_remembers_it_when_all_have_been_aw
     assert "m1" in [event.leader for event in events if event.type == "Follows"]
 
 
+@pytest.mark.slow
 async def test_without_a_majority_no_member_is_ready_and_a_client_gets_unknown(
     group: Group,
 ) -> None:

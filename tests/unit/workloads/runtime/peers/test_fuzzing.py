@@ -173,6 +173,7 @@ def answered(data: bytes) -> set[int]:
     return found
 
 
+@pytest.mark.slow
 @budget(75)
 @given(st.data())
 def test_strangers_get_a_challenge_or_a_refusal_and_never_in(data: st.DataObject) -> None:

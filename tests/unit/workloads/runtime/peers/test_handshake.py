@@ -350,6 +350,7 @@ async def test_strangers_do_not_keep_a_peer_out(pair: Members, monkeypatch: pyte
         stranger.writer.close()
 
 
+@pytest.mark.slow
 async def test_who_does_not_finish_the_handshake_is_dropped_however_slowly_it_talks(
     pair: Members, monkeypatch: pytest.MonkeyPatch
 ) -> None:

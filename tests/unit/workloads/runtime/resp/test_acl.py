@@ -157,6 +157,7 @@ async def test_every_key_of_a_command_is_held_to_the_rules(world: World, args: b
     assert await code(client, *args.split()) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", [spec for spec in COMMANDS.values() if spec.first_key])
 async def test_no_command_reaches_a_key_without_a_rule(world: World, spec: CommandSpec) -> None:
     """Whatever commands there will be: default has no rules at all."""

@@ -136,6 +136,7 @@ async def test_meta_reports_who_answered_and_its_own_replies_are_plain(world: Wo
     assert await client.ask(b"GET", b"a") == b"GET a"
 
 
+@pytest.mark.slow
 async def test_a_client_that_pipelines_without_end_is_read_no_further(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -156,6 +157,7 @@ async def test_a_client_that_pipelines_without_end_is_read_no_further(
         assert await client.reply() == b"SET key value"
 
 
+@pytest.mark.slow
 async def test_a_client_that_does_not_read_its_replies_is_read_no_further(world: World) -> None:
     world.handler.automatic = True
     client = await world.client()

@@ -181,6 +181,7 @@ def wire(many: list[list[bytes]]) -> bytes:
     return b"".join(hiredis.pack_command(tuple(args)) for args in many)
 
 
+@pytest.mark.slow
 @budget(100)
 @given(st.data())
 def test_arbitrary_bytes_are_answered_or_refused_and_nothing_else(data: st.DataObject) -> None:
@@ -270,6 +271,7 @@ def without_garbage_collection() -> Iterator[None]:
     gc.enable()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("without_garbage_collection")
 @pytest.mark.parametrize("chunk", [1 << 30, 7])
 @pytest.mark.parametrize(

@@ -88,6 +88,7 @@ def ask_shards(sent):
     return bytes(client.socket.out)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(int(os.environ.get("FAULTLAB_TEST_SEEDS", "2"))))
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_both_stores_answer_as_redis_does(redis, protocol, seed):

@@ -6,6 +6,8 @@ import pytest
 
 from faultlab.systems.byzantine.simulation import SIMULATION, ByzantineCase
 
+pytestmark = pytest.mark.slow
+
 FIRST_LIES = {"liars": 1, "firstLiar": 0, "lie": "equivocate"}
 BROKEN = {
     "prepareTwice": (FIRST_LIES, "innocence"),

@@ -5,6 +5,8 @@ import pytest
 from faultlab.systems.leaderless.simulation import MARKS, SIMULATION
 from faultlab.systems.leaderless.staleness import DEPLOYMENTS, fresh_percent
 
+pytestmark = pytest.mark.slow
+
 BREAKS = {
     "shortQuorum": (1, "fresh reads"),
     "answerBeforeRepair": (20, "monotonic reads"),

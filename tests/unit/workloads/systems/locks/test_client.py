@@ -16,6 +16,8 @@ from faultlab.systems.locks.clients import client
 from faultlab.systems.locks.clients.client import Client
 from faultlab.systems.locks.clients.record import Recorder
 
+pytestmark = pytest.mark.slow
+
 LEASE_S = 2.4
 """Half of it outlasts a stall of the machine."""
 

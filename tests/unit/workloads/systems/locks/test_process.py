@@ -8,6 +8,7 @@ import urllib.request
 from pathlib import Path
 
 import msgspec
+import pytest
 
 from faultlab.contract.group import GroupConfig, GroupMember
 from faultlab.contract.locks import LockersConfig
@@ -32,6 +33,7 @@ def holders(page: int) -> set[int]:
     return {event["process"] for event in events if (event["f"], event["type"]) == ("release", "ok")}
 
 
+@pytest.mark.slow
 def test_clients_share_a_lock_and_write_down_every_hold(tmp_path: Path) -> None:
     store, client, peer, admin, own, page = (free_port() for _ in range(6))
     member = GroupMember("guard-0", "127.0.0.1", client, peer, admin, role="guard")

@@ -180,6 +180,7 @@ def started(members: int = 3, **settings: object) -> World:
     return world
 
 
+@pytest.mark.slow
 @pytest.mark.seeds
 @pytest.mark.parametrize(
     ("members", "mode", "acks"),

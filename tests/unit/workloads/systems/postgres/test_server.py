@@ -21,6 +21,8 @@ from faultlab_operator.systems.postgres.resource import SERVER_IMAGE, Replicated
 
 from tests.support.programs import executable
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def server() -> Iterator[LocalServer]:

@@ -21,6 +21,8 @@ from faultlab.systems.raft.kv.commands import MAX_KEY_BYTES, MAX_VALUE_BYTES
 
 from tests.support.budget import budget
 
+pytestmark = pytest.mark.slow
+
 if TYPE_CHECKING:
     from tests.conftest import Cluster
 

@@ -26,6 +26,8 @@ from faultlab.history.events import Event
 
 from tests.unit.workloads.load.program import LOAD
 
+pytestmark = pytest.mark.slow
+
 if TYPE_CHECKING:
     from tests.conftest import Cluster
 

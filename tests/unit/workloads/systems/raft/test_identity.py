@@ -26,6 +26,7 @@ def keep(directory: Path, *ids: str) -> None:
         storage.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kept", "given", "expected"),
     [

@@ -4,6 +4,7 @@ import random
 from pathlib import Path
 
 import msgspec
+import pytest
 
 from faultlab.runtime.files import RealFiles
 from faultlab.runtime.peers.handshake import Challenge
@@ -44,12 +45,14 @@ def test_the_handshake_of_released_versions_announces_nothing():
     assert msgspec.msgpack.decode(msgspec.msgpack.encode([b"n", "u", b"p"]), type=Challenge).language == 0
 
 
+@pytest.mark.slow
 def test_two_of_three_serve_new_commands_when_the_third_never_started(make_cluster):
     cluster = make_cluster(3, started=(0, 1))
     with cluster.client(cluster.leader()) as client:
         assert client.ask("LPUSH", "jobs", "a") == 1
 
 
+@pytest.mark.slow
 def test_the_first_new_command_is_served_after_the_leader_died(make_cluster):
     cluster = make_cluster(3)
     files = [cluster.data_dir(index) / FILE for index in range(3)]

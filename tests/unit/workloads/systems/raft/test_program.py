@@ -40,6 +40,7 @@ def test_help_says_how_to_start_a_member() -> None:
     assert "--config FILE" in run("raft", "--help").stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "member", "message"),
     [
@@ -163,6 +164,7 @@ def _import_time_s() -> float:
     return float(out)
 
 
+@pytest.mark.slow
 def test_a_replacement_that_finds_no_leader_says_so_and_hears_ctrl_c(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as stranger:
         stranger.settimeout(60)
@@ -187,6 +189,7 @@ def test_a_replacement_that_finds_no_leader_says_so_and_hears_ctrl_c(tmp_path: P
     assert "Traceback" not in output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("answer", [b"-ERR what?\r\n", b"HTTP/1.0 200 OK\r\n\r\n<html>"])
 def test_what_is_no_admin_port_is_named(answer: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(replacement, "_DEADLINE_S", 0.1)

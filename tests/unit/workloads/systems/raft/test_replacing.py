@@ -17,6 +17,8 @@ from faultlab.contract.member import (
 )
 from faultlab.systems.raft import replacement
 
+pytestmark = pytest.mark.slow
+
 if TYPE_CHECKING:
     from tests.conftest import Cluster
 

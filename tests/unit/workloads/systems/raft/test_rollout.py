@@ -14,6 +14,8 @@ from tests.support import ROOT
 from tests.support.fork_server import ForkServer
 from tests.unit.workloads.systems.raft.cluster import NODE, PROGRAM, Cluster
 
+pytestmark = pytest.mark.slow
+
 RELEASE = "4c9ffff"
 """Where git finds a program that knows only log format 1; no tag names it."""
 

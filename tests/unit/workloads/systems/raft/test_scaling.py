@@ -9,6 +9,8 @@ import pytest
 
 from faultlab.contract.member import KEY_HEADER
 
+pytestmark = pytest.mark.slow
+
 if TYPE_CHECKING:
     from tests.conftest import Cluster
 

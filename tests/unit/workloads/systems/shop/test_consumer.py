@@ -104,6 +104,7 @@ def test_an_offset_beyond_an_unfinished_message_loses_it():
     assert "ordersFinished" in shop.broken()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("messages", BROKERS)
 def test_at_most_once_repeats_nothing_that_has_overtaken(messages):
     shop, _ = overtaken(messages=messages, acknowledge="first", deduplicate=False)

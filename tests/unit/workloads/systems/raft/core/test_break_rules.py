@@ -7,6 +7,8 @@ import pytest
 
 from tests.unit.workloads.systems.raft.core.harness import Cluster
 
+pytestmark = pytest.mark.slow
+
 SEEDS = range(5)
 
 

@@ -150,6 +150,7 @@ def test_without_pre_vote_a_member_that_comes_back_with_a_later_term_is_taken_in
     assert not cluster.violations
 
 
+@pytest.mark.slow
 def test_a_steady_cluster_holds_no_second_election() -> None:
     cluster = Cluster(5, seed=1, delay_ms=(0.5, 20), sync_ms=(1, 30))
     leader = cluster.elect()

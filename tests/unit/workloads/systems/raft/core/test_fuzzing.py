@@ -195,6 +195,7 @@ class Host:
         raise AssertionError("a core that is never done")
 
 
+@pytest.mark.slow
 @budget(60)
 @given(st.data())
 def test_no_message_of_a_listed_peer_breaks_a_core(data: st.DataObject) -> None:

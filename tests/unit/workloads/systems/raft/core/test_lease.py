@@ -325,6 +325,7 @@ def test_a_member_whose_clock_has_not_moved_does_not_campaign() -> None:
     time_out(raft)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
 def test_reads_by_lease_are_never_stale_through_leaders_cut_off_and_crashed(seed: int) -> None:
     cluster = Cluster(5, seed, lease=True, delay_ms=(0.5, 20))
@@ -349,6 +350,7 @@ def test_reads_by_lease_are_never_stale_through_leaders_cut_off_and_crashed(seed
     assert not cluster.violations, f"seed {seed}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [{"election_ticks": 15}, {"lease": False}, {"election_ticks": 80}])
 @pytest.mark.parametrize("seed", range(3))
 def test_reads_by_lease_are_never_stale_while_settings_change_in_one_member_after_another(
@@ -374,6 +376,7 @@ def test_reads_by_lease_are_never_stale_while_settings_change_in_one_member_afte
     assert not cluster.violations
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rate", "stale"), [(1.0, False), (0.4, True)])
 def test_a_clock_that_is_slower_than_assumed_makes_a_deposed_leader_answer_from_the_past(
     rate: float, stale: bool

@@ -128,6 +128,7 @@ def test_4_3_a_new_leader_ends_the_joint_configuration_it_finds() -> None:
     assert appended(raft) == [Configuration(("a", "b", "d"))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
 @pytest.mark.parametrize("crash_after_ms", [0, 1, 2, 3, 4, 6, 9])
 def test_4_3_a_change_survives_or_is_undone_whole_when_the_leader_crashes_in_it(
@@ -458,6 +459,7 @@ def test_4_2_2_a_member_whose_removal_is_committed_campaigns_no_more() -> None:
     assert (raft.role, raft.term) == ("follower", 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
 @pytest.mark.parametrize("setting", ["pre_vote", "check_quorum"])
 def test_4_2_3_a_removed_member_disturbs_nobody(seed: int, setting: str) -> None:

@@ -15,6 +15,8 @@ from faultlab.systems.raft.errors import RaftError
 from tests.support.budget import seeds
 from tests.unit.workloads.systems.raft.core.harness import Cluster, Host
 
+pytestmark = pytest.mark.slow
+
 JOINERS = ("x0", "x1", "x2")
 
 

@@ -317,6 +317,7 @@ def test_5_3_a_snapshot_counts_as_contact_with_the_leader() -> None:
 # All of it together.
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_a_member_that_was_away_for_long_gets_the_snapshot_while_writes_go_on(seed: int) -> None:
     cluster = Cluster(

@@ -254,6 +254,7 @@ def test_who_sees_the_leaders_process_end_replaces_it_within_a_fraction_of_the_t
     assert not cluster.violations
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(20))
 def test_a_follower_that_falsely_believes_its_leader_gone_deposes_nobody(seed: int) -> None:
     cluster = Cluster(5, seed)

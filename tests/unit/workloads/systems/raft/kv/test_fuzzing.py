@@ -5,6 +5,7 @@ from typing import Any
 
 import hiredis
 import msgspec
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -91,6 +92,7 @@ class Desk:
         slot.resolve(result, "demo-0", 1)
 
 
+@pytest.mark.slow
 @budget(75)
 @given(st.lists(encoded(), min_size=1, max_size=8))
 def test_what_a_peer_passes_on_is_refused_or_can_be_applied(commands: list[bytes]) -> None:

@@ -53,6 +53,7 @@ def test_a_leader_whose_disk_stalls_is_busy_before_it_holds_more_than_its_bound(
     assert trio.write(leader, "after").results == ["+OK"]
 
 
+@pytest.mark.slow
 def test_a_follower_whose_disk_stalls_costs_the_leader_nothing_and_gets_no_more_than_a_bound(
     make_trio: Callable[..., Trio],
 ) -> None:
@@ -84,6 +85,7 @@ def test_without_a_majority_writes_are_busy_beyond_max_uncommitted_bytes(
     assert {str(answer.results[0]).split()[0] for answer in waiting} == {"-UNKNOWN"}
 
 
+@pytest.mark.slow
 def test_a_follower_that_is_down_for_long_costs_no_more_than_the_log_of_one_snapshot(
     make_trio: Callable[..., Trio],
 ) -> None:
@@ -176,6 +178,7 @@ def test_acknowledgements_go_out_only_after_the_sync_unless_that_guard_is_off(
         trio.close()
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("unshare") is None, reason="no unshare")
 def test_a_full_disk_ends_the_member_and_says_so(tmp_path: Path, make_cluster: MakeCluster) -> None:
     cluster = make_cluster(1, snapshotLogBytes=4_000_000)

@@ -226,6 +226,7 @@ def test_a_learner_at_a_wrong_address_can_be_put_right() -> None:
     assert change.now.learners == ("d#100",)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(200))
 def test_from_any_configuration_every_goal_is_reached_even_if_it_changes_on_the_way(seed: int) -> None:
     rng = random.Random(seed)

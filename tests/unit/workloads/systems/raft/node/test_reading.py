@@ -68,6 +68,7 @@ def test_a_follower_without_a_leader_answers_no_read(make_trio: Callable[..., Tr
     assert str(answer.results[0]).startswith("-NOTLEADER")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reads", ["lease", "follower"])
 def test_what_one_member_acknowledged_every_member_reads(make_cluster: MakeCluster, reads: str) -> None:
     cluster = make_cluster(3, reads=reads)

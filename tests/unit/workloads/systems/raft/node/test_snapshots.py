@@ -36,6 +36,7 @@ def caught_up(cluster: "Cluster", behind: int, leader: int) -> bool:
     return bool(cluster.status(behind)["appliedIndex"] >= cluster.status(leader)["commitIndex"])
 
 
+@pytest.mark.slow
 def test_a_log_is_cut_behind_its_snapshots_and_a_restart_goes_on_from_there(
     make_cluster: MakeCluster,
 ) -> None:
@@ -61,6 +62,7 @@ def test_a_log_is_cut_behind_its_snapshots_and_a_restart_goes_on_from_there(
         assert client.ask("INCR", "n") == 31
 
 
+@pytest.mark.slow
 def test_who_was_away_is_brought_back_by_a_snapshot_while_clients_write(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(3, snapshotLogBytes=300_000)
     leader = cluster.leader()
@@ -145,6 +147,7 @@ def breaking() -> Iterator[Callable[[int], Breaking]]:
         one.listener.close()
 
 
+@pytest.mark.slow
 def test_a_snapshot_goes_on_where_its_link_broke(
     make_cluster: MakeCluster, breaking: Callable[[int], Breaking]
 ) -> None:
@@ -315,6 +318,7 @@ def test_a_transfer_under_way_is_finished_though_another_snapshot_is_taken(
     assert away.store.fingerprint() == leader.store.fingerprint()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("log_bytes", "value_bytes"), [(1_000_000, 50_000), (20_000, 1)])
 def test_a_quarter_of_the_log_stays_in_front_of_a_snapshot_however_long_it_took_to_write(
     make_trio: Callable[..., Trio], log_bytes: int, value_bytes: int

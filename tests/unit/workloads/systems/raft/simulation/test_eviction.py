@@ -7,6 +7,8 @@ from faultlab.systems.raft.node import snapshotting
 from faultlab.systems.raft.node.snapshotting import Snapshotting
 from faultlab.systems.raft.simulation.run import draw, simulate
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("snapshot_log_bytes", [6 * 1024, 1 << 30])
 def test_no_invariant_breaks_and_every_member_catches_up(monkeypatch, snapshot_log_bytes) -> None:

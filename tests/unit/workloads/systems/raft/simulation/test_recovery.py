@@ -11,6 +11,8 @@ from faultlab.systems.raft.simulation.recovery import Recovery
 from faultlab.systems.raft.simulation.run import RaftRun, SimulationOutcome, draw
 from faultlab.systems.raft.simulation.trouble import KINDS, Trouble, TroubleKind
 
+pytestmark = pytest.mark.slow
+
 
 def test_the_core_is_well_to_the_end_while_others_are_in_trouble_of_all_kinds() -> None:
     kinds: Counter[str] = Counter()

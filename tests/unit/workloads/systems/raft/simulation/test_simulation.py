@@ -16,6 +16,8 @@ from faultlab.systems.raft.simulation import MARKS, Action, Options, TraceEvent,
 from faultlab.systems.raft.simulation.demonstrations import lease_options, lease_plan
 from faultlab.systems.raft.simulation.plan import MIN_CUT, draw_plan
 
+pytestmark = pytest.mark.slow
+
 SEEDS = (11, 12)
 
 

@@ -15,6 +15,8 @@ from faultlab.systems.raft.core.configuration import Configuration
 from faultlab.systems.raft.core.messages import Entry, HardState, SnapshotMeta
 from faultlab.systems.raft.storage.store import Recovered, Storage, StorageSettings, open_storage
 
+pytestmark = pytest.mark.slow
+
 DATA = Path("/data")
 BOOTSTRAP = Configuration(voters=("demo-0", "demo-1", "demo-2"))
 MEMBERS = ("demo-0", "demo-1", "demo-2")

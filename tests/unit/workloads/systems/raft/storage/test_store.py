@@ -409,6 +409,7 @@ def test_what_was_written_behind_a_group_proves_that_it_was_synced(place: tuple[
         open_(place)
 
 
+@pytest.mark.slow
 def test_every_single_byte_flip_of_what_was_synced_is_noticed() -> None:
     files = SimFiles(random.Random(1))
     place: tuple[FileSystem, Path] = (files, DATA)

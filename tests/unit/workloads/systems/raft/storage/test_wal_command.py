@@ -22,6 +22,8 @@ from faultlab_cli.wal import EXIT_NOTHING_THERE, app
 
 from tests.unit.workloads.systems.raft.storage.damage import KINDS, MEMBER_DIR, PLACES, Now, make_case
 
+pytestmark = pytest.mark.slow
+
 BOOTSTRAP = Configuration(voters=("demo-0", "demo-1", "demo-2"))
 SMALL = StorageSettings(8192, 2048)
 SEGMENT = Path("demo-0") / "wal" / "0000000001.wal"

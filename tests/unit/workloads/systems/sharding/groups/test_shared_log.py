@@ -116,6 +116,7 @@ def test_which_map_ended_a_group_last_outlives_restarts_and_the_nodes_own_snapsh
     log.close()
 
 
+@pytest.mark.slow
 @pytest.mark.seeds
 @pytest.mark.parametrize("seed", range(12))
 def test_after_any_stop_each_group_has_what_was_synced(tmp_path, turns, seed):

@@ -16,6 +16,8 @@ from tests.unit.workloads.systems.sharding.mitigator.simulated_store import (
     zipf,
 )
 
+pytestmark = pytest.mark.slow
+
 CAPACITIES = {f"demo-{number}": 300.0 for number in range(4)}
 KEYS = 10_000
 OVER_USERS = [b"user:%06d" % (KEYS * each // 16) for each in range(16)]

@@ -2,6 +2,7 @@
 
 from collections import Counter
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -11,6 +12,8 @@ from faultlab.systems.sharding.placement.partition import first_map
 
 from tests.support.budget import budget
 from tests.unit.workloads.systems.sharding.placement.samples import KEYS, WAYS, settings
+
+pytestmark = pytest.mark.slow
 
 TAGGED = st.builds(lambda tag, key: b"{" + tag + b"}" + key, KEYS, KEYS)
 

@@ -17,6 +17,7 @@ from tests.support.budget import budget
 from tests.unit.workloads.systems.sharding.placement.samples import KEYS, WAYS, settings
 
 
+@pytest.mark.slow
 @budget(40)
 @given(st.sampled_from(WAYS), st.integers(1, MAX_GROUPS), st.lists(KEYS, min_size=1))
 def test_every_key_has_exactly_one_shard(way, shards, keys):

@@ -104,6 +104,7 @@ def test_nodes_that_join_get_their_share_step_by_step(shards, layout, joining, w
     assert rebalance(settle(reached)) == ()
 
 
+@pytest.mark.slow
 @budget(60)
 @given(st.integers(1, 40), LAYOUTS.filter(lambda layout: layout[0] > layout[1]), st.integers(1, 3))
 def test_a_node_that_leaves_ends_empty_and_what_it_did_not_hold_stays(shards, layout, at_once):

@@ -13,6 +13,8 @@ from faultlab.systems.sharding.placement.space import PLACES, SLOTS, Space
 from tests.support.budget import budget
 from tests.unit.workloads.systems.sharding.placement.samples import KEYS
 
+pytestmark = pytest.mark.slow
+
 PLACE = st.binary(max_size=2)
 """Few enough to meet each other's ends."""
 PIECES = st.lists(st.builds(Interval, PLACE, st.none() | PLACE), max_size=5).map(union)

@@ -32,6 +32,7 @@ def move(world, shard):
     )
 
 
+@pytest.mark.slow
 def test_many_keys_are_answered_in_the_order_in_which_they_were_named(filled):
     assert filled.ask("MGET", "z", "a", "nobody", "m", "a") == [b"25", b"0", None, b"12", b"0"]
     assert filled.ask("EXISTS", "a", "nobody", "z", "z") == 3
@@ -108,6 +109,7 @@ def test_who_may_read_some_keys_alone_hears_of_no_others(filled):
         assert confined(filled, *words).startswith("-NOPERM ")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_nothing_is_missed_or_counted_twice_while_shards_move(seed):
     world, rng = World(shards=4, seed=seed), random.Random(seed)

@@ -99,6 +99,7 @@ def test_a_node_that_only_redirects_learns_of_a_new_leader():
     assert world.ask("GET", "k", at=outsider, by_map=True).endswith(f".{nodes[2][1:]}:17000")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("split_counter", [False, True])
 def test_each_node_lists_the_keys_that_it_leads(split_counter):
     world = World(shards=3)

@@ -22,6 +22,8 @@ from faultlab.systems.sharding.router.topology import MAP_PORT
 
 from tests.support.free_ports import BLOCK, END, FIRST
 
+pytestmark = pytest.mark.slow
+
 HOST = "127.0.0.1"
 
 

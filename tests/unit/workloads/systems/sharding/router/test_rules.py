@@ -81,6 +81,7 @@ class TestSubSharded:
         assert {original(name) for name in names} == {b"likes"}
         assert len({world.nodes["n0"].maps.group_of(name) for name in names}) == 4
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("seed", range(3))
     @pytest.mark.parametrize("who", ["leader", "reader", "another"])
     def test_nothing_is_lost_or_read_wrongly_while_the_rule_comes_and_goes(self, seed, who):
@@ -122,6 +123,7 @@ class TestSubSharded:
         go_on(20)
         assert [world.ask("GET", "likes", at=name) for name in world.names] == [b"%d" % sent] * 4
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("seed", range(3))
     def test_a_node_with_an_older_map_that_gets_to_lead_serves_nobody(self, seed):
         """It would take the key's own part for the whole."""
@@ -178,6 +180,7 @@ class TestSubSharded:
         assert world.ask("INCR", "likes", at=outsider) < 40
         assert world.ask("GET", "likes", at=outsider) == b"81"
 
+    @pytest.mark.slow
     def test_set_and_del_mean_all_of_it(self):
         world = World(shards=4)
         world.order(lambda old: changes.set_rule(old, self.RULE))
@@ -196,6 +199,7 @@ class TestSubSharded:
         assert world.ask("DEL", "likes", "nobody") == 1
         assert world.ask("GET", "likes") is None
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("partitioning", [Partitioning(), Partitioning("range", ("g", "n", "t"))])
     def test_the_store_is_reported_as_if_it_were_one_key(self, partitioning):
         world = World(shards=4, partitioning=partitioning)

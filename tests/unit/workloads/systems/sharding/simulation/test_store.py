@@ -13,6 +13,8 @@ from faultlab.sim.loop import MS
 from faultlab.systems.sharding.simulation.case import case_of, run_seed
 from faultlab.systems.sharding.store.rules import RULES
 
+pytestmark = pytest.mark.slow
+
 NEEDS = {
     "finishBeforeClose": (),
     "serveAnything": (),

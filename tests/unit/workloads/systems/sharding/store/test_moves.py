@@ -163,6 +163,7 @@ def test_the_first_word_of_the_target_counts():
     assert pair.target.write(steps.refuse(7)) == [b"took"]
 
 
+@pytest.mark.slow
 @pytest.mark.seeds
 @pytest.mark.parametrize("space", [Space(), Space("keys")], ids=["slots", "keys"])
 @pytest.mark.parametrize("seed", range(30))
