@@ -47,9 +47,9 @@ quick: install ## Lint, types and the unit tests that are not marked slow: for e
 	@$(MAKE) --no-print-directory lint types
 	PYTHONDONTWRITEBYTECODE= $(BIN)/pytest -q -n 2 --dist worksteal -m "not (slow or soak or e2e or extended)" tests/unit
 
-# The simulations run in virtual time, so they can make do with the CPU time that the end-to-end tests leave.
-test: unit ## Units, simulations and end-to-end tests
-	@$(BIN)/python tools/beside.py "$(MAKE) --no-print-directory sim" "$(MAKE) --no-print-directory e2e"
+# The simulations run in virtual time, so they can make do with the CPU time that the other tests leave.
+test: install ## Units, simulations and end-to-end tests
+	@$(BIN)/python tools/beside.py "$(MAKE) --no-print-directory sim" "$(MAKE) --no-print-directory -j 1 unit e2e"
 
 unit: servers ## Only the tests that need no world, three at a time, as many of them wait
 	$(BIN)/pytest -n 3 --dist worksteal -m "not soak and not e2e and not extended" tests/unit
