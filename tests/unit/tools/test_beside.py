@@ -1,4 +1,4 @@
-"""tools/beside.py, by which `make test` runs the simulations beside the end-to-end tests."""
+"""tools/beside.py, by which `make test` runs the simulations beside the other tests."""
 
 import os
 import signal
