@@ -12,6 +12,8 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.terminal import browser
 
+from tests.support import ROOT
+
 CHECKS = """# Checks
 
 | check | meaning |
@@ -82,6 +84,18 @@ def docs(*arguments: str) -> Result:
 )
 def test_a_topic_is_a_page_a_heading_an_anchor_or_a_word(topic: str, place: str) -> None:
     assert topics.find(topic, pages.pages(pages.folder()))[0].name == place
+
+
+@pytest.mark.parametrize(
+    ("topic", "place"),
+    [
+        ("orders", "systems/shop"),
+        ("systems/orders#moments", "systems/shop#moments"),
+        ("docs/systems/multi-leader.md", "systems/multileader"),
+    ],
+)
+def test_a_renamed_page_is_found_by_its_earlier_name(topic: str, place: str) -> None:
+    assert topics.find(topic, pages.pages(ROOT / "docs"))[0].name == place
 
 
 @pytest.mark.usefixtures("site")
