@@ -4,7 +4,12 @@ from faultlab_operator.judge.doubts import DOUBTS, Doubt
 from reference.markdown import anchor, blocks, code, prose, table, text
 
 _SECTIONS = (
-    (True, "The run does not count", "Only proof of a safety violation makes such a run a Fail."),
+    (
+        True,
+        "The run does not count",
+        "It is a Fail if it proves a safety violation, or if a removed pod got no Ready successor. "
+        "Otherwise it is Inconclusive, with one exception under `aborted`.",
+    ),
     (False, "The run cannot pass", "It is a Fail if an expectation was not met, and otherwise Inconclusive."),
 )
 

@@ -19,8 +19,8 @@ class Doubt:
     remedy: str
     """What the user can change."""
     invalidates: bool
-    """True if the run does not count, so that only proof of a safety violation fails it. Otherwise the
-    doubt rules out a Pass, and any unmet expectation is still a Fail."""
+    """True if the run does not count: `decision.py` says what can still fail it. Otherwise the doubt rules
+    out a Pass, and any unmet expectation is still a Fail."""
 
     def about(self, **facts: object) -> "Reason":
         """Returns this doubt as one run has it. `facts` fill the places in the words."""
