@@ -1,4 +1,4 @@
-"""The test of a judge is something broken: each weak subject fails, and its repaired twin passes."""
+"""The test of a judge is something broken: no weak subject passes, and its repaired twin passes."""
 
 import os
 import re
@@ -82,7 +82,7 @@ def test_a_weak_subject_fails_and_its_twin_passes(
     judge: Judge, name: str, weak: bool, tmp_path: Path
 ) -> None:
     verdict, printed = judge(name, weak)
-    assert verdict["verdict"] == ("Fail" if weak else "Pass"), printed
+    assert verdict["verdict"] == (ROWS[name].verdict if weak else "Pass"), printed
     assert not weak or re.search(ROWS[name].shows, verdict["reasons"][0]), printed
     assert verdict["cpu"] or not verdict["service"], "the machine's CPU pressure was not recorded"
     assert_story_is_true(tmp_path / "out", verdict)

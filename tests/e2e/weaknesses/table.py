@@ -1,5 +1,5 @@
 """The table. Each row makes its scenario for the weak subject and for the repaired twin, which differ in the
-weakness alone: load, faults and expectations are the same."""
+weakness alone. That is usually in the system, and sometimes in the test: in its load or its fault."""
 
 from collections.abc import Callable
 from typing import NamedTuple
@@ -27,15 +27,17 @@ class Row(NamedTuple):
     scenario: Callable[[bool], Document]
     """Returns the spec, given whether the subject is the weak one."""
     shows: str
-    """A regular expression for the first reason of the weak one's Fail."""
+    """A regular expression for the first reason of the weak one's verdict."""
+    verdict: str
+    """The weak one's verdict. It is Inconclusive where the run cannot show whether the subject is sound."""
 
 
 ROWS: dict[str, Row] = {}
 
 
-def row(shows: str) -> Callable[[Callable[[bool], Document]], None]:
+def row(shows: str, verdict: str = "Fail") -> Callable[[Callable[[bool], Document]], None]:
     def register(scenario: Callable[[bool], Document]) -> None:
-        ROWS[scenario.__name__.replace("_", "-")] = Row(scenario, shows)
+        ROWS[scenario.__name__.replace("_", "-")] = Row(scenario, shows, verdict)
 
     return register
 
