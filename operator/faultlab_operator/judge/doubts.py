@@ -157,6 +157,15 @@ LOAD_STOOD_STILL: Final = Doubt(
     remedy="close what else runs on this machine, or use fewer users",
     invalidates=True,
 )
+LOAD_BLOCKED: Final = Doubt(
+    name="loadBlocked",
+    condition="A line of the Locust file, or of its modules, kept gevent from running the other users: for a "
+    "second at once, or for a second within three.",
+    words="{place} blocked the load {how_long}, so its timings cannot be trusted. Locust runs all users in "
+    "one thread, and {advice}",
+    remedy="make that line's client work with gevent, or call it in a thread pool",
+    invalidates=True,
+)
 NO_WARM_UP: Final = Doubt(
     name="noWarmUp",
     condition="The warm-up never ended.",

@@ -5,11 +5,12 @@ from collections.abc import Sequence
 from faultlab.contract.run import FaultRecord, PhaseRecord
 from faultlab.history.operations import Operation
 from faultlab.history.table import around
-from faultlab_operator.common.formatting import duration, names, seconds
+from faultlab_operator.common.formatting import names
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window, invoked_within
 from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.load_stalls import explain_stalls
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.replaced_pods import never_recovered
 from faultlab_operator.judge.subjects.contract import Subject
@@ -77,17 +78,14 @@ def _how_to_retry(record: RunRecord) -> Reason:
 
 
 def load_stood_still(measured: Measurements) -> list[Reason]:
-    """Returns a reason if the load's own process stood still: requests only seem to hang meanwhile."""
+    """Returns the reasons if the load's own process stood still: requests only seem to hang meanwhile."""
     record, operations = measured.record, measured.run.operations
     if not operations or record.load_started_at is None:
         return []
     ends = [history_ns(record, phase.started_at) for phase in record.phases if phase.name == "FinalRead"]
     judged = Window(operations[0].start + NS_PER_S, min(ends, default=operations[-1].start))
-    for change in measured.load_changes:
-        if change.lasted_ns >= NS_PER_S and judged.holds(change.time_ns):
-            length, time = duration(change.lasted_ns), seconds(change.time_ns)
-            return [doubts.LOAD_STOOD_STILL.about(length=length, time=time)]
-    return []
+    stalls = [each for each in measured.load_changes if each.lasted_ns >= NS_PER_S]
+    return explain_stalls([each for each in stalls if judged.holds(each.time_ns)])
 
 
 def warm_up_shortfalls(measured: Measurements) -> list[Reason]:

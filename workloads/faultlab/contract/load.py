@@ -269,6 +269,22 @@ class LoadOffer(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fiel
     """Starts the shape and stop conditions of a load with `held_back`."""
 
 
+class Blocker(msgspec.Struct, frozen=True, rename="camel"):
+    """The line of the user's code that kept gevent from running the other users. Its text is not recorded,
+    since it may hold a secret."""
+
+    file: str
+    line: int
+    library: str
+    """The top-level package in which the line's call was, such as `grpc`; empty if that is not known."""
+    blocked_ns: int
+    """The time of all lines that blocked, of which this one had most."""
+    computed: bool
+    """Whether it used the CPU. Otherwise it waited."""
+    repeated: bool
+    """Whether short blocks added up, with the other users running in between."""
+
+
 class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
     """A change to a running load or to its statistics."""
 
@@ -285,6 +301,8 @@ class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
     """One line that says what, by whom and when."""
     lasted_ns: int = 0
     """The duration of a change that ended by itself."""
+    blocker: Blocker | None = None
+    """For `heldUp` by `file`."""
 
     @property
     def from_outside(self) -> bool:

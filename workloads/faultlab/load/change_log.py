@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import msgspec
 
-from faultlab.contract.load import LoadChange
+from faultlab.contract.load import Blocker, LoadChange
 from faultlab.history.events import Event
 
 MAX_CHANGES: Final = 100
@@ -43,9 +43,21 @@ class ChangeLog:
 
     def awake(self, due_ns: int) -> None:
         """Records a stall if the process woke much later than `due_ns`. Called regularly."""
-        late_ns = self._clock() - due_ns
-        if late_ns >= HELD_UP_NS and len(self.changes) < MAX_CHANGES // 2:
-            self.note("heldUp", "machine", f"was held up for {late_ns / 1e9:.1f} s", late_ns)
+        now_ns = self._clock()
+        if now_ns - due_ns >= HELD_UP_NS:
+            self.held_up(due_ns, now_ns, None)
+
+    def held_up(self, start_ns: int, end_ns: int, blocker: Blocker | None) -> None:
+        """Records a stall, which is the machine's doing unless it has a blocker."""
+        if len(self.changes) >= MAX_CHANGES // 2:
+            return
+        lasted_ns = end_ns - start_ns
+        if blocker is None:
+            description = f"was held up for {lasted_ns / 1e9:.1f} s {BY['machine']}"
+        else:
+            place = f"{blocker.file}, line {blocker.line}"
+            description = f"was held up for {blocker.blocked_ns / 1e9:.1f} s by {place}"
+        self._add("heldUp", "file" if blocker else "machine", description, start_ns, lasted_ns, blocker)
 
     def adopt(self, stalls: Iterable[LoadChange]) -> None:
         """Records the stalls of another process, each once."""
@@ -53,19 +65,21 @@ class ChangeLog:
             if stall not in self.changes and len(self.changes) < MAX_CHANGES // 2:
                 self.changes.append(stall)
 
-    def note(self, what: Any, by: Any, description: str, lasted_ns: int = 0) -> None:
+    def note(self, what: Any, by: Any, description: str) -> None:
         """Records a LoadChange. `description` continues "the load", as in `was stopped`."""
         # A shape may go on for ever, and must leave room for what others do.
         most = MAX_CHANGES // 2 if by == "plan" and what != "ended" else MAX_CHANGES
-        if len(self.changes) >= most:
-            return
-        time_ns = self._clock() - self._start_ns - lasted_ns
-        now = self._now() - timedelta(microseconds=lasted_ns // 1000)
-        wall_time = now.isoformat(timespec="microseconds").replace("+00:00", "Z")
-        message = (
-            f"the load {description} {BY[by]}, {time_ns / 1e9:.1f} s after its start (at {now:%H:%M:%S} UTC)"
-        )
-        self.changes.append(LoadChange(what, by, time_ns, wall_time, message, lasted_ns))
+        if len(self.changes) < most:
+            self._add(what, by, f"{description} {BY[by]}", self._clock())
+
+    def _add(
+        self, what: Any, by: Any, text: str, at_ns: int, lasted_ns: int = 0, blocker: Blocker | None = None
+    ) -> None:
+        time_ns = at_ns - self._start_ns
+        then = self._now() - timedelta(microseconds=(self._clock() - at_ns) // 1000)
+        wall_time = then.isoformat(timespec="microseconds").replace("+00:00", "Z")
+        message = f"the load {text}, {time_ns / 1e9:.1f} s after its start (at {then:%H:%M:%S} UTC)"
+        self.changes.append(LoadChange(what, by, time_ns, wall_time, message, lasted_ns, blocker))
 
     def events(self) -> Iterator[Event]:
         """Yields the changes as history events, in the order of time."""

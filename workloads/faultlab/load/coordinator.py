@@ -41,6 +41,8 @@ from faultlab.load.dialects import addresses
 from faultlab.load.main import problem_of
 from faultlab.load.recorder import merge_paces, merge_windows, merged_history
 from faultlab.load.reports import WorkerReport, failed_if_dead, report_of
+from faultlab.load.service.blocking import Stall
+from faultlab.load.service.loop_watch import SCHEDSTAT, LoopWatch
 from faultlab.load.service.user_log import UserLog, merge_reports
 from faultlab.load.stats import errors
 from faultlab.load.stats.ticks import AllTicks, Tick, Ticker
@@ -77,6 +79,8 @@ class Coordinator(Generic[WorkerT]):
         self._config = config
         self._start_ns = start_ns
         self._change_log = ChangeLog(start_ns, time.monotonic_ns)
+        self._loop_watch: LoopWatch | None = None
+        """Finds the stalls of a load with a Locust file, and the lines that cause them."""
         self._offer = LoadOffer(config.users, config.arrival)
         self._users_wanted = config.users
         self._reports: dict[str, WorkerReport] = {}
@@ -100,6 +104,9 @@ class Coordinator(Generic[WorkerT]):
         """Called once Locust has its runner: joins this process to it."""
         self.environment = environment
         runner = environment.runner
+        if self._user_log is not None and self._config.locustfile is not None and SCHEDSTAT.exists():
+            self._loop_watch = LoopWatch(self._user_log.source, self._is_running, self._note_stall)
+            self._loop_watch.start()
         if not isinstance(runner, WorkerRunner):
             gevent.spawn(self._watch)
             if self._config.shape or self._config.stop:
@@ -118,7 +125,7 @@ class Coordinator(Generic[WorkerT]):
             runner.register_message("faultlab-steer", lambda msg, **_: worker.steer(msg.data["rate"]))
             runner.register_message("faultlab-addresses", lambda msg, **_: self._use_addresses(msg.data))
             gevent.spawn(self._report_forever, runner)
-            if self._of_service:
+            if self._of_service and self._loop_watch is None:
                 gevent.spawn(self._watch_worker, worker)
 
     def finish(self) -> None:
@@ -341,7 +348,7 @@ class Coordinator(Generic[WorkerT]):
             due_ns = time.monotonic_ns() + int(WATCH_S * 1e9)
             gevent.sleep(WATCH_S)
             phase = self.phase
-            if phase == "running":
+            if phase == "running" and self._loop_watch is None:
                 self._change_log.awake(due_ns)
             elif phase == "failed":
                 log.error("the load ends: %s", self.status().message)
@@ -350,12 +357,18 @@ class Coordinator(Generic[WorkerT]):
                 return
 
     def _watch_worker(self, worker: WorkerT) -> None:
-        """The master runs no user, so it goes on while a blocking call in the Locust file stops a worker."""
+        """The master runs no user, so it may go on while a worker stands still."""
         while worker.phase in ("starting", "running"):
             due_ns, was_running = time.monotonic_ns() + int(WATCH_S * 1e9), worker.phase == "running"
             gevent.sleep(WATCH_S)
             if was_running:
                 self._change_log.awake(due_ns)
+
+    def _is_running(self) -> bool:
+        return self.phase == "running"
+
+    def _note_stall(self, stall: Stall) -> None:
+        self._change_log.held_up(stall.start_ns, stall.end_ns, stall.blocker)
 
     def multiply(self, times: float) -> None:
         """Sets the load's multiplier."""

@@ -1,0 +1,64 @@
+"""Says why a load stood still, and what to change: a line of the user's code, or the machine. Pure."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from faultlab.contract.load import Blocker, LoadChange
+from faultlab_operator.common.formatting import duration, seconds
+from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge import doubts
+from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.steady.requests import printable
+
+MOST_LINES: Final = 3
+_FOR_LIBRARIES: Final = {
+    "grpc": "gRPC waits without letting the others run: call `grpc.experimental.gevent.init_gevent()` "
+    "at the top of the Locust file",
+    "psycopg2": "psycopg2 waits without letting the others run: give it a wait callback with "
+    "`psycogreen.gevent.patch_psycopg()`, or use psycopg 3",
+    "MySQLdb": "mysqlclient waits without letting the others run: use PyMySQL",
+}
+_WAITS: Final = (
+    "this call waits without letting the others run: use a client that works with gevent, or run the "
+    "call in a thread pool, with `gevent.get_hub().threadpool.apply(function, arguments)`"
+)
+_COMPUTES: Final = (
+    "this line computes without letting the others run: do the work once, when the file is imported, or call "
+    "`gevent.sleep(0)` between its steps, or raise `load.workers`"
+)
+
+
+def explain_stalls(stalls: Sequence[LoadChange]) -> list[Reason]:
+    """One reason for each of the lines that blocked longest, and one if the machine had its part."""
+    by_line: dict[tuple[str, int], Reason] = {}
+    for stall in sorted(stalls, key=lambda each: -_blocked_ns(each)):
+        if (blocker := stall.blocker) is not None:
+            by_line.setdefault((blocker.file, blocker.line), _blocked(stall, blocker))
+    reasons = list(by_line.values())[:MOST_LINES]
+    if (starved := next(filter(_is_by_machine, stalls), None)) is not None:
+        length, time = duration(starved.lasted_ns), seconds(starved.time_ns)
+        reasons.append(doubts.LOAD_STOOD_STILL.about(length=length, time=time))
+    return reasons
+
+
+def _blocked_ns(stall: LoadChange) -> int:
+    return 0 if stall.blocker is None else stall.blocker.blocked_ns
+
+
+def _is_by_machine(stall: LoadChange) -> bool:
+    """Whether most of the stall, and enough to count by itself, was no line's doing."""
+    if stall.blocker is not None and stall.blocker.repeated:
+        return False
+    return stall.lasted_ns - _blocked_ns(stall) >= max(NS_PER_S, _blocked_ns(stall))
+
+
+def _blocked(stall: LoadChange, blocker: Blocker) -> Reason:
+    length, time = duration(blocker.blocked_ns), seconds(stall.time_ns)
+    how_long = f"for {length} at {time}"
+    if blocker.repeated:
+        how_long = f"again and again, for {length} of the {duration(stall.lasted_ns)} from {time} on"
+    return doubts.LOAD_BLOCKED.about(
+        place=f"{printable(blocker.file)}, line {blocker.line}",
+        how_long=how_long,
+        advice=_COMPUTES if blocker.computed else _FOR_LIBRARIES.get(blocker.library, _WAITS),
+    )

@@ -1,0 +1,128 @@
+"""Decides from samples of a load's main thread whether the Locust file kept gevent's loop from running. Pure.
+
+Some line is always running when a machine starves or stops a process. So a line gets only the time in which
+the thread computed there, or slept there while the process was free to run.
+"""
+
+from collections import Counter, deque
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from faultlab.contract.load import Blocker
+from faultlab.load.change_log import HELD_UP_NS
+
+SAMPLE_NS: Final = 50_000_000
+SHORT_DELAY_NS: Final = 100_000_000
+"""Shorter delays of the loop are ordinary, however many there are."""
+ADDS_UP_WITHIN_NS: Final = 3_000_000_000
+"""Short delays count as a stall if the file's lines cause HELD_UP_NS of them within this time."""
+LONG_BLOCK_NS: Final = HELD_UP_NS // 2
+"""A line that blocks for this long is named even if the machine caused most of the stall."""
+
+
+class Place(NamedTuple):
+    """The innermost line of the user's own files."""
+
+    file: str
+    line: int
+    library: str
+    """See `Blocker.library`."""
+
+
+class Sample(NamedTuple):
+    """The main thread's time since the previous sample."""
+
+    at_ns: int
+    length_ns: int
+    cpu_ns: int
+    queued_ns: int
+    """Its wait for a core. The kernel reports a wait once it is over, so it may have begun samples ago."""
+    was_stopped: bool
+    """The whole process did not run: it was stopped, frozen or swapped out."""
+    place: Place | None
+    """None if the loop was on time, or the thread was not in the user's code."""
+    greenlet: int = 0
+    """Tells one greenlet from another."""
+
+
+class Stall(NamedTuple):
+    start_ns: int
+    end_ns: int
+    blocker: Blocker | None
+    """None if the machine caused it."""
+
+
+class _Share(NamedTuple):
+    """The part of a sample that its line answers for."""
+
+    place: Place
+    own_ns: int
+    cpu_ns: int
+    is_block: bool
+    """False if the loop was late only because many greenlets each computed a little, as in any overload."""
+
+
+class Stalls:
+    """Turns the delays of one loop into stalls."""
+
+    def __init__(self) -> None:
+        self._short: deque[tuple[int, list[_Share]]] = deque()
+        """The recent short delays: when each began, and the blocks in it."""
+
+    def after_delay(self, start_ns: int, end_ns: int, samples: Sequence[Sample]) -> Stall | None:
+        """Returns the stall that this delay is, or completes. `samples` must reach beyond its end."""
+        length_ns = end_ns - start_ns
+        shares = list(_shares(samples, start_ns, end_ns))
+        blocks = [share for share in shares if share.is_block]
+        if length_ns >= HELD_UP_NS:
+            is_blamed = _total_ns(shares) >= length_ns / 2 or _total_ns(blocks) >= LONG_BLOCK_NS
+            return Stall(start_ns, end_ns, _blocker(shares, repeated=False) if is_blamed else None)
+        if length_ns < SHORT_DELAY_NS or not blocks:
+            return None
+        self._short.append((start_ns, blocks))
+        while self._short[0][0] < end_ns - ADDS_UP_WITHIN_NS:
+            self._short.popleft()
+        recent = [block for _, of_delay in self._short for block in of_delay]
+        if _total_ns(recent) < HELD_UP_NS:
+            return None
+        first_ns = self._short[0][0]
+        self._short.clear()
+        return Stall(first_ns, end_ns, _blocker(recent, repeated=True))
+
+
+def _shares(samples: Sequence[Sample], start_ns: int, end_ns: int) -> Iterator[_Share]:
+    """Goes backwards, so that a wait for a core is taken from the samples that it covered."""
+    seen = Counter(each.greenlet for each in samples if each.place and start_ns < each.at_ns <= end_ns)
+    queued_ns = 0
+    for sample in reversed(samples):
+        idle_ns = max(sample.length_ns - sample.cpu_ns, 0)
+        queued_ns += sample.queued_ns
+        asleep_ns = 0 if sample.was_stopped else max(idle_ns - queued_ns, 0)
+        queued_ns = max(queued_ns - idle_ns, 0)
+        if sample.place is None or not start_ns < sample.at_ns <= end_ns:
+            continue
+        # One call that holds the GIL makes a single long sample.
+        ran_on = seen[sample.greenlet] > 1 or sample.cpu_ns > 2 * SAMPLE_NS
+        own_ns = min(sample.cpu_ns + asleep_ns, sample.at_ns - start_ns)
+        yield _Share(sample.place, own_ns, min(sample.cpu_ns, own_ns), ran_on or asleep_ns > sample.cpu_ns)
+
+
+def _total_ns(shares: Sequence[_Share]) -> int:
+    return sum(share.own_ns for share in shares)
+
+
+def _blocker(shares: Sequence[_Share], *, repeated: bool) -> Blocker:
+    """Names the line with the most time."""
+    by_place: Counter[Place] = Counter()
+    for share in shares:
+        by_place[share.place] += share.own_ns
+    ((place, own_ns),) = by_place.most_common(1)
+    cpu_ns = sum(share.cpu_ns for share in shares if share.place == place)
+    return Blocker(
+        file=place.file,
+        line=place.line,
+        library=place.library,
+        blocked_ns=_total_ns(shares),
+        computed=cpu_ns > own_ns / 2,
+        repeated=repeated,
+    )

@@ -1,0 +1,164 @@
+"""Measures how late gevent's loop runs, and samples the main thread meanwhile from a real thread.
+
+Nothing is added to a request or to a switch of greenlets. A signal would find the line too, but it would
+interrupt the system calls of the user's libraries. `blocking.py` decides what the samples mean.
+"""
+
+import ctypes
+import os
+import resource
+import sys
+import time
+from collections import deque
+from collections.abc import Callable
+from pathlib import Path
+from types import FrameType
+from typing import Final, NamedTuple
+
+import gevent
+from gevent.monkey import get_original
+
+from faultlab.load.service.blocking import SAMPLE_NS, SHORT_DELAY_NS, Place, Sample, Stall, Stalls
+from faultlab.load.service.errors import Source
+from faultlab.load.service.masking import SECRETS
+
+SCHEDSTAT: Final = Path("/proc/thread-self/schedstat")
+"""Its second number is the time that the thread has waited for a core."""
+MOST_SAMPLES: Final = 20_000
+"""Of a longer stall, only the last quarter of an hour is looked at."""
+SAMPLE_AWAITED_NS: Final = 2_000_000_000
+LOGGED_AFTER_NS: Final = 10_000_000_000
+"""A call that never returns lets the load serve nothing, so its line is written to the log."""
+_LAB: Final = f"{Path(__file__).parent}/"
+_PSYCOPG2_CALLS: Final = frozenset({"execute", "executemany", "callproc", "commit", "rollback"})
+
+_sleep: Final = get_original("time", "sleep")
+_start_thread: Final = get_original("_thread", "start_new_thread")
+_thread_id: Final = get_original("_thread", "get_ident")
+# Unlike os.pread this keeps the GIL, so the main thread cannot run on in the middle of a sample.
+_pread: Final = ctypes.PyDLL(None).pread
+_pread.argtypes = ctypes.c_int, ctypes.c_char_p, ctypes.c_size_t, ctypes.c_long
+
+
+class _Counters(NamedTuple):
+    at_ns: int
+    cpu_ns: int
+    queued_ns: int
+    sampler_queued_ns: int
+    sampler_sleeps: int
+    page_faults: int
+
+
+class LoopWatch:
+    """Watches one process. Make it in the main thread, after Locust has forked its workers."""
+
+    def __init__(self, source: Source, is_running: Callable[[], bool], note: Callable[[Stall], None]) -> None:
+        """`note` gets each stall during which `is_running`. Needs SCHEDSTAT."""
+        self._source, self._is_running, self._note = source, is_running, note
+        self._main = _thread_id()
+        self._cpu_clock = time.pthread_getcpuclockid(self._main)
+        self._schedstat = os.open(SCHEDSTAT, os.O_RDONLY)
+        self._samples: deque[Sample] = deque(maxlen=MOST_SAMPLES)
+        self._due_ns = time.monotonic_ns()
+        """When the loop should next wake `_beat`."""
+
+    def start(self) -> None:
+        _start_thread(self._sample, ())
+        gevent.spawn(self._beat)
+
+    def _beat(self) -> None:
+        stalls, samples = Stalls(), self._samples
+        delays: deque[tuple[int, int]] = deque()
+        while True:
+            self._due_ns = time.monotonic_ns() + SAMPLE_NS
+            was_running = self._is_running()
+            gevent.sleep(SAMPLE_NS / 1e9)
+            now_ns = time.monotonic_ns()
+            if was_running and now_ns - self._due_ns >= SHORT_DELAY_NS:
+                delays.append((self._due_ns, now_ns))
+            # Only a sample from after a delay knows how long the thread waited for a core in it. A stall
+            # must be reported even if none comes.
+            known_until_ns = max(samples[-1].at_ns if samples else 0, now_ns - SAMPLE_AWAITED_NS)
+            while delays and delays[0][1] < known_until_ns:
+                if stall := stalls.after_delay(*delays.popleft(), list(samples)):
+                    self._note(stall)
+            needed_from_ns = delays[0][0] if delays else now_ns
+            while samples and samples[0].at_ns < needed_from_ns:
+                samples.popleft()
+
+    def _sample(self) -> None:
+        own_schedstat = os.open(SCHEDSTAT, os.O_RDONLY)
+        before, logged_ns = self._counters(own_schedstat), 0
+        while True:
+            _sleep(SAMPLE_NS / 1e9)
+            # If a call has held the GIL, this thread gets it as that call returns, still at the same line.
+            now, due_ns = self._counters(own_schedstat), self._due_ns
+            place, greenlet = self._locate() if now.at_ns > due_ns else (None, 0)
+            self._samples.append(_between(before, now, place, greenlet))
+            before = now
+            if place and now.at_ns - due_ns > LOGGED_AFTER_NS and logged_ns != due_ns:
+                logged_ns = due_ns
+                where = f"{place.file}, line {place.line}"
+                text = f"the load has stood still for {(now.at_ns - due_ns) / 1e9:.0f} s, in {where}\n"
+                os.write(2, text.encode(errors="replace"))  # Python's own streams have gevent's locks.
+
+    def _counters(self, own_schedstat: int) -> _Counters:
+        return _Counters(
+            at_ns=time.monotonic_ns(),
+            cpu_ns=time.clock_gettime_ns(self._cpu_clock),
+            queued_ns=_queued_ns(self._schedstat),
+            sampler_queued_ns=_queued_ns(own_schedstat),
+            sampler_sleeps=resource.getrusage(resource.RUSAGE_THREAD).ru_nvcsw,
+            page_faults=resource.getrusage(resource.RUSAGE_SELF).ru_majflt,
+        )
+
+    def _locate(self) -> tuple[Place | None, int]:
+        """Where the main thread is, and in which greenlet."""
+        innermost = frame = sys._current_frames().get(self._main)
+        while frame is not None and not self._source.has(frame.f_code.co_filename):
+            if frame.f_code.co_filename.startswith(_LAB):
+                return None, 0  # In Locust's own HTTP clients, which never block, or between two tasks.
+            frame = frame.f_back
+        if frame is None or innermost is None:
+            return None, 0
+        file = os.path.relpath(frame.f_code.co_filename, self._source.file.parent)
+        library = "" if frame is innermost else str(innermost.f_globals.get("__name__")).partition(".")[0]
+        if library in ("", "sqlalchemy", "django") and _calls_psycopg2(innermost):
+            library = "psycopg2"
+        place = Place(SECRETS.mask(file), frame.f_lineno or frame.f_code.co_firstlineno, library)
+        while frame.f_back is not None:
+            frame = frame.f_back
+        return place, id(frame)
+
+
+def _between(before: _Counters, now: _Counters, place: Place | None, greenlet: int) -> Sample:
+    length_ns = now.at_ns - before.at_ns
+    sampler_queued_ns = now.sampler_queued_ns - before.sampler_queued_ns
+    # A thread that waits for the GIL wakes once in each switch interval. One in a stopped process does not.
+    waited_ns = (now.sampler_sleeps - before.sampler_sleeps) * sys.getswitchinterval() * 1e9
+    is_unexplained = length_ns - sampler_queued_ns > SAMPLE_NS + 3 * waited_ns
+    return Sample(
+        at_ns=now.at_ns,
+        length_ns=length_ns,
+        cpu_ns=now.cpu_ns - before.cpu_ns,
+        # While the sampler waits for a core it may hold the GIL, so its wait is the machine's doing too.
+        queued_ns=now.queued_ns - before.queued_ns + sampler_queued_ns,
+        was_stopped=is_unexplained or now.page_faults > before.page_faults,
+        place=place,
+        greenlet=greenlet,
+    )
+
+
+def _queued_ns(schedstat: int) -> int:
+    buffer = ctypes.create_string_buffer(80)
+    _pread(schedstat, buffer, len(buffer) - 1, 0)
+    return int(buffer.value.split()[1])
+
+
+def _calls_psycopg2(frame: FrameType) -> bool:
+    """Its cursors are written in C and have no frames, so the names that their caller uses must tell."""
+    extensions = sys.modules.get("psycopg2.extensions")
+    wait_callback = getattr(extensions, "get_wait_callback", None)
+    if wait_callback is None or wait_callback() is not None:
+        return False
+    return not _PSYCOPG2_CALLS.isdisjoint(frame.f_code.co_names)
