@@ -1,7 +1,7 @@
 """The shared services that every reconciler receives."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 import aiohttp
@@ -34,6 +34,8 @@ class Services:
     """`wake(key, after_s)`: schedules a reconcile."""
     key: Callable[[], str] = str
     """Returns the key that operator and agents share; empty until it is known."""
+    traffic_rankings: dict[Key, Callable[[], list[str]]] = field(default_factory=dict)
+    """For each system whose traffic a run measures: returns the busy members, the busiest first."""
 
     async def announce(self, key: Key, news: tuple[str, str, str], *, uid: str) -> None:
         """Posts an Event (kind, reason, message) about the object with this uid, unless it is gone."""

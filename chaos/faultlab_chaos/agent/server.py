@@ -25,6 +25,7 @@ from faultlab_chaos.agent.metrics import Metrics
 from faultlab_chaos.agent.probes import Probes
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.cpu import ReadCpu
+from faultlab_chaos.contract.metering import ReadMeters
 from faultlab_chaos.contract.observation import Observe
 from faultlab_chaos.contract.wire import (
     Capabilities,
@@ -37,6 +38,7 @@ from faultlab_chaos.contract.wire import (
 )
 from faultlab_chaos.errors import RequestRefused, RequestTooLate
 from faultlab_chaos.injectors import observe
+from faultlab_chaos.metering.service import Meters
 from faultlab_chaos.traffic.service import Traffic
 
 _log = logging.getLogger(__name__)
@@ -69,6 +71,7 @@ class Agent:
         self._probes = Probes(finder, self._probe_thread)
         self._finder = finder
         self._traffic = Traffic(finder)
+        self._meters = Meters(finder)
         self._capabilities: asyncio.Task[Capabilities] | None = None
         self._collector = Metrics()
 
@@ -84,6 +87,7 @@ class Agent:
         app.router.add_post("/v1/probes/collect", self._collect_probes)
         app.router.add_post("/v1/observe", _handler(Observe, self._observe))
         app.router.add_post("/v1/cpu", _handler(ReadCpu, self._read_cpu))
+        app.router.add_post("/v1/meter", _handler(ReadMeters, self._read_meters))
         app.router.add_post("/v1/counters", _handler(ReadCounters, self._read_counters))
         app.router.add_post("/v1/traffic/open", _handler(traffic.OpenReceivers, self._traffic.open))
         app.router.add_post("/v1/traffic/send", _handler(traffic.SendTrains, self._traffic.send))
@@ -114,6 +118,7 @@ class Agent:
             await sweeper
         self._probes.close()
         self._traffic.close()
+        await asyncio.to_thread(self._meters.expire, 0)
         if await self._heals_at_end():
             await self._inject(self._keeper.undo)
         else:
@@ -133,6 +138,7 @@ class Agent:
             await asyncio.sleep(_SWEEP_PERIOD_S)
             try:
                 await self._inject(self._keeper.tidy)
+                await asyncio.to_thread(self._meters.expire)
             except Exception:
                 _log.exception("sweep failed; the next one is in %.0f s", _SWEEP_PERIOD_S)
 
@@ -205,6 +211,9 @@ class Agent:
 
     async def _read_cpu(self, request: ReadCpu) -> msgspec.Struct:
         return await asyncio.to_thread(read_cpu, self._finder, request)
+
+    async def _read_meters(self, request: ReadMeters) -> msgspec.Struct:
+        return await asyncio.to_thread(self._meters.read, request)
 
     async def _read_counters(self, request: ReadCounters) -> msgspec.Struct:
         return await self._inject(lambda: self._keeper.counters(request.id))

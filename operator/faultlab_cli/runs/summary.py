@@ -27,6 +27,7 @@ from faultlab_operator.common.presentation import (
 from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.judge.released import upgraded
 from faultlab_operator.judge.steady.evidence import evidence_tables
+from faultlab_operator.report.traffic import traffic_tables
 
 COLOURS: Final[dict[Tone, str]] = {
     "held": "green",
@@ -70,7 +71,7 @@ def print_verdict(
         console.print(_parts(verdict.parts, console.width))
     for heat in verdict.heat_maps:
         print_heat(console, heat)
-    for measured in verdict.tables:
+    for measured in (*verdict.tables, *(each for each in traffic_tables(verdict) if not each.folded)):
         if measured.folded:
             console.print(f"  {measured.title}: see the report.", style="dim", markup=False)
         else:

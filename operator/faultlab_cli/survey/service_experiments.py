@@ -56,7 +56,8 @@ class Part(NamedTuple):
 
     @property
     def one(self) -> Document:
-        return {**self.target, "mode": "one"}
+        """A target for one of its pods. Users keep their connections, so another one may be idle."""
+        return {**self.target, "mode": "busiest" if self.pods > 1 else "one"}
 
 
 class Experiments:
@@ -242,7 +243,8 @@ class Experiments:
         if front.rolls and has_room:
             # A Deployment replaces a quarter of its pods at a time, and the others one.
             steps = min(front.replicas, 8) if front.kind == "Deployment" else front.replicas
-            yield self._replace("restart", part.one, f"Restart {part.name} as a deployment does", why, steps)
+            whole = {**part.target, "mode": "one"}  # Any one pod stands for its workload.
+            yield self._replace("restart", whole, f"Restart {part.name} as a deployment does", why, steps)
         elif front.replicas > 1:
             yield self._replace("delete", part.one, f"Delete one pod of {part.name}", why, 1)
         else:
@@ -272,8 +274,7 @@ class Experiments:
         bound = _FEW_ERRORS if action == "evict" else _NO_ERRORS
         proposal = self._propose(action, self._front, title, why, made, bound)
         # Users keep their connections, so too few of them may all miss the pods that go.
-        removed = {"delete": 1, "evict": MOST, "restart": front.replicas}[action]
-        users = max(proposal.users, math.ceil(front.replicas / removed))
+        users = max(proposal.users, math.ceil(front.replicas / MOST)) if action == "evict" else proposal.users
         return proposal._replace(extra_s=_START_S + steps * (ready_s + front.grace_s), users=users)
 
     def _kill(self, part: Part) -> Iterator[Proposal]:
@@ -313,7 +314,10 @@ class Experiments:
                 "mode": "one",
             }, f"the primary of {store.name}"
         if len(store.workloads) > 1 and (own := target_of([store.first], self._members)):
-            return {**own, "mode": "one"}, f"one pod of {store.first.name}"
+            return {
+                **own,
+                "mode": "busiest" if store.first.replicas > 1 else "one",
+            }, f"one pod of {store.first.name}"
         return None
 
 

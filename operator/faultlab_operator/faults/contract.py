@@ -6,7 +6,7 @@ agents and measures their effect. One that acts through the API server instead h
 """
 
 import random
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, NamedTuple, Protocol, TypeVar
 
@@ -48,6 +48,8 @@ class Members:
     """Each member's role and part; see `System.places`."""
     labels: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """The labels of each member's pod."""
+    by_traffic: Sequence[str] | None = None
+    """See `Scope.by_traffic`."""
 
 
 @dataclass(frozen=True)
@@ -74,11 +76,13 @@ class Scope:
     places of these."""
     workloads: Mapping[str, str] = field(default_factory=dict)
     """The name of each member's workload, where the lab did not make the pods."""
+    by_traffic: Sequence[str] | None = None
+    """The members that carry traffic, the busiest first; None if that was not measured."""
 
     @property
     def roster(self) -> Members:
         """The members as `roles.members_of` takes them."""
-        return Members(self.members, self.leader, self.places, self.labels)
+        return Members(self.members, self.leader, self.places, self.labels, self.by_traffic)
 
 
 class Verb(NamedTuple):

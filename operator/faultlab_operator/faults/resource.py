@@ -134,6 +134,11 @@ class FaultSpec(_InOrder):
         return ()
 
     @property
+    def needs_traffic(self) -> bool:
+        """Whether the choice of targets needs `Scope.by_traffic`."""
+        return "busiest" in (self.mode, *(side.mode for side in self.all_sides))
+
+    @property
     def follows(self) -> bool:
         """Whether the fault moves with the role that it was aimed at."""
         return False
@@ -282,6 +287,12 @@ class FaultStatus(_InOrder, Status):
     )
     does: Text | None = Field(default=None, description="Its effect and targets, in words.")
     seed: int | None = Field(default=None, description="The seed that was used to choose members.")
+    by_traffic: list[ShownName] | None = Field(
+        default=None,
+        max_length=MAX_TRACKED,
+        description="For mode: busiest: the members that carried traffic when the fault began, the busiest "
+        "first.",
+    )
     state: State | None = Field(default=None, description="The conditions, summed up in one word.")
     reason: str | None = Field(
         default=None, max_length=128, description="Why it is waiting or was refused, or what went wrong."

@@ -72,10 +72,19 @@ def members_of(side: Side | None, members: Members, choose: random.Random) -> li
     candidates = _candidates(side, members)
     if side.mode is None and side.role in ("any", "follower"):
         return [choose.choice(candidates)]
+    if side.mode == "busiest":
+        return [_busiest(candidates, members, choose)]
     count = _count(side, len(candidates), choose)
     if count == len(candidates):
         return candidates
     return sorted(choose.sample(candidates, count), key=candidates.index)
+
+
+def _busiest(candidates: list[str], members: Members, choose: random.Random) -> str:
+    """If all are idle, any of them will do."""
+    if members.by_traffic is None:
+        raise Refusal("NodeCannot", "mode: busiest needs the traffic of real pods: write mode: one")
+    return next((name for name in members.by_traffic if name in candidates), choose.choice(candidates))
 
 
 def _count(side: Side, candidates: int, choose: random.Random) -> int:

@@ -80,11 +80,12 @@ class Selector(Model):
     )
 
 
-Mode = Literal["one", "all", "fixed", "fixed-percent", "random-max-percent"]
+Mode = Literal["one", "all", "fixed", "fixed-percent", "random-max-percent", "busiest"]
 ModeValue = Annotated[str, worded("^([1-9][0-9]?|100)$", 'write a number from 1 to 100, such as "2"', 3)]
 MODES: Final = (
     "one, all, fixed (`value` members), fixed-percent (`value` percent) or random-max-percent "
-    "(at least one member, at most `value` percent). The seed chooses which."
+    "(at least one member, at most `value` percent); the seed chooses which. Or busiest: the one with the "
+    "most traffic when the fault begins."
 )
 MODE_VALUE: Final = "The number or percentage for `mode`."
 Rounding = Literal["down", "up"]
@@ -94,7 +95,7 @@ ROUNDING_RULE: Final = Rule(
     "rounding belongs to the modes fixed-percent and random-max-percent: write one of those, or leave it out",
 )
 MODE_RULE: Final = Rule(
-    "has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all']))",
+    "has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all', 'busiest']))",
     "the modes fixed, fixed-percent and random-max-percent need a value, and the others take none: write for "
     'example mode: fixed with value: "2"',
 )

@@ -15,6 +15,7 @@ from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.cluster_ips import find_services
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
+from faultlab_operator.faults.metering.busiest import by_traffic
 from faultlab_operator.faults.pods import COMPONENT, protection
 from faultlab_operator.faults.resource import BY_SYSTEM, ContainerSpec, FaultResource, FaultStatus
 from faultlab_operator.faults.rounds import next_time
@@ -54,6 +55,8 @@ async def choose(
     nodes = {at.node for at in scope.pods.values() if kind.needs}
     if fault.spec.needs_node_labels:
         scope = replace(scope, node_labels={node: await _labels_of(services, node) for node in nodes})
+    if fault.spec.needs_traffic:
+        fault.status.by_traffic = await by_traffic(services, agents, scope)
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(ANSWERS_WITHIN_S):
             await asyncio.gather(
@@ -103,7 +106,9 @@ def choose_now(
         fault.status.seed = random.SystemRandom().randrange(2**32)
     views = services.members.statuses(scope.system)
     leader = who_leads(views)
-    scope = replace(scope, leader=leader if leader in scope.members else None)
+    scope = replace(
+        scope, leader=leader if leader in scope.members else None, by_traffic=fault.status.by_traffic
+    )
     chosen = fault.model_copy(deep=True)
     kind = FAULTS[fault.kind_name]
     try:
@@ -134,8 +139,11 @@ def hand_over(
     `scope` is the one in which the fault was chosen. The seed chooses by position, so the same choice is made
     again with the heirs in their predecessors' places. None where that fails, as when the spec names the pod.
     """
+    ranked = fault.status.by_traffic
+    scope = replace(scope, by_traffic=ranked)
     renamed = replace(
         scope,
+        by_traffic=ranked and [heirs.get(name, name) for name in ranked],
         members=tuple(heirs.get(name, name) for name in scope.members),
         leader=scope.leader and heirs.get(scope.leader, scope.leader),
         places={heirs.get(name, name): place for name, place in scope.places.items()},
@@ -154,7 +162,7 @@ def hand_over(
         return None
     _describe(after)
     chosen = {field: getattr(after.status, field) for field in after.status.model_fields_set}
-    return fault.status.model_copy(update=chosen), renamed
+    return fault.status.model_copy(update={**chosen, "by_traffic": renamed.by_traffic}), renamed
 
 
 def _describe(fault: FaultResource) -> None:

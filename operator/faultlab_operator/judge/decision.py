@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 from faultlab.contract.run import CheckRecord, Verdict
 from faultlab_operator.judge.checks.general import Findings
-from faultlab_operator.judge.doubts import ABORTED, Reason
+from faultlab_operator.judge.doubts import ABORTED, IDLE_LINKS, IDLE_TARGET, Reason
 from faultlab_operator.judge.expectations import check_expectations, is_proof
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
@@ -22,6 +22,7 @@ from faultlab_operator.judge.replaced_pods import unrecovered
 from faultlab_operator.judge.steady.catalog import RECOVERED, STEADY, check_of
 from faultlab_operator.judge.steady.unready import unready_doubts
 from faultlab_operator.judge.subjects.contract import Subject
+from faultlab_operator.judge.traffic import idle_target_doubts
 from faultlab_operator.judge.validity import invalidity_reasons
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
@@ -51,6 +52,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     checks = check_expectations(_expectations(record), findings)
     doubts = (
         *invalidity_reasons(measured, subject),
+        *idle_target_doubts(record),
         *subject.doubts(),
         *unready_doubts(record, subject.unready),
     )
@@ -83,6 +85,9 @@ def _verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Sequence[
         return "Fail" if broke_a_bound and was_only_aborted else "Inconclusive"
     if invalidity:
         return "Inconclusive"
+    if any(reason.doubt in (IDLE_TARGET, IDLE_LINKS) for reason in doubts):
+        # A fault that met nothing cannot show that an expected anomaly is impossible.
+        failed = [check for check in failed if not check.anomaly]
     if failed:
         return "Fail"
     if doubts or any(check.result == "unknown" for check in checks):

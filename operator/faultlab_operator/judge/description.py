@@ -16,6 +16,7 @@ from faultlab_operator.judge.replaced_pods import replacement_tables
 from faultlab_operator.judge.steady.account import cpu_by_period, cpu_tables
 from faultlab_operator.judge.steady.unready import unready_notes
 from faultlab_operator.judge.subjects.contract import Subject
+from faultlab_operator.judge.traffic import traffic_notes
 from faultlab_operator.judge.validity import failed_to_start
 from faultlab_operator.runs.record import RunRecord
 
@@ -28,7 +29,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
 
     # A run that does not count cannot show that a setting prevented anything.
     prevented = prevention_notes(checks) if decision.counts else ()
-    notes = (*unready_notes(record, subject.unready), *prevented, *told.notes)
+    notes = (*unready_notes(record, subject.unready), *traffic_notes(record), *prevented, *told.notes)
 
     own_figures = [figure for section in sections for figure in section.figures]
     lesson = compose(run, decision.verdict, checks, told.story, ranked(checks, own_figures, told.figures))
@@ -74,6 +75,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         service=told.service,
         aborted=record.aborted,
         cpu=cpu,
+        traffic=record.traffic,
         lesson=lesson,
     )
 

@@ -125,9 +125,26 @@ WRONG_CONTAINER: Final = Doubt(
     remedy="write `container` in the fault to name the one to hit",
     invalidates=True,
 )
+IDLE_TARGET: Final = Doubt(
+    name="idleTarget",
+    condition="None of a fault's pods had any work, before or during the fault.",
+    words="{fault} met no work: {pods} carried {carried}, before or during it. The traffic went to {went}. "
+    "{change}; if the target is idle on purpose, {remedy}",
+    remedy="write `idleTarget: true` beside the fault's `at`",
+    invalidates=False,
+)
+IDLE_LINKS: Final = Doubt(
+    name="idleLinks",
+    condition="None of the links that a fault cut or degraded carried any work, before or during the fault.",
+    words="{fault} met no work: its links carried none, before or during it. The traffic went to {went}. "
+    "Choose links that the load's requests use; if these are idle on purpose, {remedy}",
+    remedy="write `idleTarget: true` beside the fault's `at`",
+    invalidates=False,
+)
 SESSION_AFFINITY: Final = Doubt(
     name="sessionAffinity",
-    condition="A fault hit only some of the pods behind a Service with `sessionAffinity`.",
+    condition="A fault hit only some of the pods behind a Service with `sessionAffinity`, and their traffic "
+    "was not measured.",
     words="{fault} may have missed the load: the Service has sessionAffinity, so all requests go to the "
     "same pod. {remedy}",
     remedy="Aim the fault at all of its pods, or turn the affinity off for the test",

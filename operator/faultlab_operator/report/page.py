@@ -35,6 +35,7 @@ from faultlab_operator.report.series import Buckets, bucketed, role_lanes
 from faultlab_operator.report.service import RequestCharts
 from faultlab_operator.report.templating import render
 from faultlab_operator.report.time_axis import Band, Mark, TimeAxis, room_for
+from faultlab_operator.report.traffic import traffic_tables
 from faultlab_operator.runs.record import RunRecord
 
 POLICY: Final = (
@@ -85,7 +86,7 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         "parts": [(part.name, part.expected, part.why, part.happened) for part in verdict.parts],
         "lanes": "" if run.record.of_requests else lanes_of(run, time_axis),
         "heat_maps": heat_maps(verdict.heat_maps, time_axis),
-        "tables": sections.tables(verdict.tables),
+        "tables": sections.tables((*verdict.tables, *traffic_tables(verdict))),
         "checks": checks,
         "faults": sections.faults(verdict.faults, run.record, run.events),
         "workloads": pods.workload_rows(run.record, run.events),

@@ -13,6 +13,7 @@ import msgspec
 
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.load import SERVICE_PROTOCOLS
+from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent, VerdictDocument
 from faultlab.contract.wording import weighed
 from faultlab_operator.common.masking import Secrets
@@ -105,6 +106,8 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     """See `VerdictDocument.substitutions`."""
     cpu: tuple[MachineCpu, ...] = ()
     """See `VerdictDocument.cpu`."""
+    traffic: tuple[FaultTraffic, ...] = ()
+    """See `VerdictDocument.traffic`."""
     workloads: dict[str, str] = {}
     """The name of each member's workload, where the lab did not make the member."""
     sticky: tuple[str, ...] = ()

@@ -92,6 +92,7 @@ class _Fault(msgspec.Struct, frozen=True):
 
 class TimelineEntry(msgspec.Struct, frozen=True):
     fault: _Fault = _Fault()
+    idle_target: bool = msgspec.field(default=False, name="idleTarget")
 
     @property
     def rounds(self) -> int:

@@ -103,6 +103,10 @@ class KubernetesWorld:
             recovered_for=None if run.recovery.problem else run.recovery.index,
             lagging=run.recovery.problem,
             starting=any(each.state == "starting" for each in unready),
+            awaits_chatter=scenario.status.phase == "Check"
+            and run.judge is None
+            and run.awaits_chatter([each.record for each in faults.values()]),
+            awaited_chatter_s=run.traffic.waited_s,
             history_collected=run.history_collected,
             history_refused=run.history_refused,
             transfer_s=run.transfer.seconds,
@@ -117,6 +121,9 @@ class KubernetesWorld:
             if not run.programs.asked:
                 await run.programs.ask(run.listening.found)
             run.note_programs()
+        # An operator that takes over later has missed some traffic, and must not call a pod idle.
+        if scenario.status.phase == "WarmUp" and (load.status is None or scenario.spec.load is None):
+            run.traffic.start()
         if scenario.status.phase in ("FinalRead", "Check"):
             run.cpu.close()
         elif load.status is not None and depends_on_cpu(scenario.spec):
@@ -298,6 +305,7 @@ class KubernetesWorld:
     def _judge(self, progress: Progress) -> None:
         if self._run.judge is not None:
             return
+        self._run.traffic.close()
         try:
             self._run.recorder.place()
             self._write_record(progress)

@@ -500,7 +500,9 @@ def _check(context: _Context) -> Step:
     seen = context.seen
     if seen.verdict is not None:
         return _done(context.on_to("Done"), cleans_up(context.spec, seen.verdict))
-    limit_s = seen.check_timeout_s + CHECK_SLACK_S
+    if seen.awaits_chatter and not context.progress.reasons:
+        return context.wait()
+    limit_s = seen.check_timeout_s + CHECK_SLACK_S + seen.awaited_chatter_s
     if seen.judge_error or context.seconds_in("Check") > limit_s:
         reason = seen.judge_error or f"the judge took longer than {limit_s:.0f} s"
         return _done(context.on_to("Done", reason), cleans_up(context.spec, None))

@@ -178,6 +178,11 @@ class TimelineEntry(Model):
         "after it, so that they stay as far apart."
     )
     fault: Fault
+    idle_target: bool | None = Field(
+        default=None,
+        description="True if the fault's target is idle on purpose, as a standby is. Otherwise a run cannot "
+        "pass if the fault met no traffic.",
+    )
 
 
 class SystemChange(Model):

@@ -4,13 +4,14 @@ import asyncio
 import contextlib
 import importlib.metadata
 import platform
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 import msgspec
 
 from faultlab import __version__
 from faultlab.contract.load import LoadStatus
+from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord, VerdictDocument
 from faultlab_operator.common.masking import Secrets
 from faultlab_operator.common.pod_problems import Unready, crashes, ready_pods, unready_since
@@ -36,6 +37,7 @@ from faultlab_operator.scenario.collection.cpu_sampler import CpuSampler
 from faultlab_operator.scenario.collection.event_collector import EventCollector
 from faultlab_operator.scenario.collection.external_histories import Writers
 from faultlab_operator.scenario.collection.programs import ProgramCollector
+from faultlab_operator.scenario.collection.run_traffic import RunTraffic
 from faultlab_operator.scenario.collection.transfer import Transfer
 from faultlab_operator.scenario.judge_process import JudgeProcess
 from faultlab_operator.scenario.manifests import load_name, systems_of
@@ -62,6 +64,7 @@ class OngoingRun:
         self.listening = EventCollector(services, self.recorder)
         self.programs = ProgramCollector(services)
         self.cpu = CpuSampler(agents, lambda: self._pods(scenario))
+        self.traffic = RunTraffic(services, agents, scenario, self.listening.found)
         self.judge: JudgeProcess | None = None
         self.load_started_at: str | None = None
         self.history_complete = False
@@ -95,12 +98,14 @@ class OngoingRun:
         self._namespace = scenario.metadata.namespace
         self._hurry = contextlib.ExitStack()
         self._load_hurried = False
+        self._has_awaited_chatter = False
         self._first_effects: dict[str, str] = {}
         """What each fault did when it began."""
         self._standbys: set[str] = set()
         """The user's own pods that were not Ready at the end of the warm-up."""
         self._earlier_cpu: tuple[MachineCpu, ...] = ()
         """What a previous operator process measured."""
+        self._earlier_traffic: tuple[FaultTraffic, ...] = ()
         self._restore()
         for key in systems_of(scenario):
             self._hurry.enter_context(services.members.hurried(key))
@@ -205,6 +210,14 @@ class OngoingRun:
                 size = sum(part.stat().st_size for part in self.directory.glob(f"{HISTORY_FILE}*"))
                 self._report(f"fetching the history: {size >> 20:,} MiB")
 
+    def awaits_chatter(self, faults: Sequence[FaultRecord]) -> bool:
+        """See `RunTraffic.needs_more_time`. Tells the user why the run waits."""
+        waits = self.traffic.needs_more_time(faults)
+        if waits and not self._has_awaited_chatter:
+            self._has_awaited_chatter = True
+            self._report("a fault met only a few messages: watching whether they go on without the load")
+        return waits
+
     def _report(self, message: str) -> None:
         self.recorder.add("scenario", "Progress", message, format_time(self._services.clock.now()))
 
@@ -237,6 +250,7 @@ class OngoingRun:
             workloads=self.listening.workloads | record.workloads,
             check_deadline_s=self.check_timeout_s,
             cpu=self._earlier_cpu + self.cpu.records(),
+            traffic=self.traffic.records(faults) or self._earlier_traffic,
             crashes=crashes([pod for pod in self._pods(scenario) if pod["metadata"]["name"] in members]),
             unready=self.unready(progress, faults),
             corrupted=corrupted_pods(faults),
@@ -247,6 +261,7 @@ class OngoingRun:
 
     async def close(self) -> None:
         self.cpu.close()
+        self.traffic.close()
         await self.transfer.close()
         self.writers.close()
         self.listening.close()
@@ -269,6 +284,7 @@ class OngoingRun:
             if record.load_started_at is not None:
                 self.load_started(wall_ns(record.load_started_at))
             self.history_complete, self._earlier_cpu = record.history_complete, record.cpu
+            self._earlier_traffic = record.traffic
             self.missed, self._shaped = record.missed, record.load_shaped
 
     def _versions(self, scenario: Scenario) -> dict[str, str]:

@@ -138,6 +138,10 @@ class Observation:
     """Why the latest `CheckRecovery` did not."""
     starting: bool = False
     """After the faults, a container of the user's own pods runs and may yet become ready again."""
+    awaits_chatter: bool = False
+    """The load has ended, and it is still being measured whether some thin traffic goes on without it."""
+    awaited_chatter_s: float = 0.0
+    """How long that has taken."""
     history_collected: bool = False
     history_refused: str = ""
     """Why the history can never be collected; empty while it may."""

@@ -13,6 +13,7 @@ from faultlab.contract.clocks import Stamp
 from faultlab.contract.lesson import Damage, Figure, Lesson
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus, Weight
+from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.replacement import Replacement
 
 Phase = Literal[
@@ -413,6 +414,8 @@ class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):
     """None in verdicts of earlier releases."""
     doubts: tuple[str, ...] = ()
     """The names of the doubts among the `reasons`, as docs/reference/doubts.md lists them."""
+    traffic: tuple[FaultTraffic, ...] = ()
+    """What each fault met. Empty in simulations and in runs of earlier releases."""
 
 
 class Headline(msgspec.Struct, frozen=True, rename="camel"):

@@ -200,10 +200,12 @@ spec:
                         - fixed
                         - fixed-percent
                         - random-max-percent
+                        - busiest
                         type: string
                         description: 'How many of these members: one, all, fixed (`value` members), fixed-percent
                           (`value` percent) or random-max-percent (at least one member, at most `value`
-                          percent). The seed chooses which.'
+                          percent); the seed chooses which. Or busiest: the one with the most traffic
+                          when the fault begins.'
                       value:
                         maxLength: 3
                         type: string
@@ -222,7 +224,7 @@ spec:
                     x-kubernetes-validations:
                     - message: 'the modes fixed, fixed-percent and random-max-percent need a value, and
                         the others take none: write for example mode: fixed with value: "2"'
-                      rule: has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all']))
+                      rule: has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all', 'busiest']))
                     - message: 'rounding belongs to the modes fixed-percent and random-max-percent: write
                         one of those, or leave it out'
                       rule: '!has(self.rounding) || (has(self.mode) && self.mode in [''fixed-percent'',
@@ -314,10 +316,12 @@ spec:
                         - fixed
                         - fixed-percent
                         - random-max-percent
+                        - busiest
                         type: string
                         description: 'How many of these members: one, all, fixed (`value` members), fixed-percent
                           (`value` percent) or random-max-percent (at least one member, at most `value`
-                          percent). The seed chooses which.'
+                          percent); the seed chooses which. Or busiest: the one with the most traffic
+                          when the fault begins.'
                       value:
                         maxLength: 3
                         type: string
@@ -336,7 +340,7 @@ spec:
                     x-kubernetes-validations:
                     - message: 'the modes fixed, fixed-percent and random-max-percent need a value, and
                         the others take none: write for example mode: fixed with value: "2"'
-                      rule: has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all']))
+                      rule: has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all', 'busiest']))
                     - message: 'rounding belongs to the modes fixed-percent and random-max-percent: write
                         one of those, or leave it out'
                       rule: '!has(self.rounding) || (has(self.mode) && self.mode in [''fixed-percent'',
@@ -491,10 +495,12 @@ spec:
                 - fixed
                 - fixed-percent
                 - random-max-percent
+                - busiest
                 type: string
                 description: 'How many of the target''s members (without a target, of all selected members):
                   one, all, fixed (`value` members), fixed-percent (`value` percent) or random-max-percent
-                  (at least one member, at most `value` percent). The seed chooses which.'
+                  (at least one member, at most `value` percent); the seed chooses which. Or busiest:
+                  the one with the most traffic when the fault begins.'
               value:
                 maxLength: 3
                 type: string
@@ -593,7 +599,7 @@ spec:
                 > duration(''0s'') && duration(self.duration) <= duration(''1h''))'
             - message: 'the modes fixed, fixed-percent and random-max-percent need a value, and the others
                 take none: write for example mode: fixed with value: "2"'
-              rule: has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all']))
+              rule: has(self.value) == (has(self.mode) && !(self.mode in ['one', 'all', 'busiest']))
             - message: 'rounding belongs to the modes fixed-percent and random-max-percent: write one
                 of those, or leave it out'
               rule: '!has(self.rounding) || (has(self.mode) && self.mode in [''fixed-percent'', ''random-max-percent''])'
@@ -711,6 +717,14 @@ spec:
                 type: integer
                 description: The seed that was used to choose members.
                 format: int64
+              byTraffic:
+                items:
+                  maxLength: 63
+                  type: string
+                maxItems: 264
+                type: array
+                description: 'For mode: busiest: the members that carried traffic when the fault began,
+                  the busiest first.'
               state:
                 enum:
                 - Waiting

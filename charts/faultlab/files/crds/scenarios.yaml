@@ -1064,6 +1064,10 @@ spec:
                       - kind
                       - spec
                       type: object
+                    idleTarget:
+                      type: boolean
+                      description: True if the fault's target is idle on purpose, as a standby is. Otherwise
+                        a run cannot pass if the fault met no traffic.
                   required:
                   - at
                   - fault

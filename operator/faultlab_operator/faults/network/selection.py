@@ -88,10 +88,10 @@ def _far_side(spec: NetworkFaultSpec, targets: list[str], scope: Scope, seed: in
     others = tuple(name for name in scope.members if name not in targets)
     if far is None:
         return [*(others if len(targets) == 1 else scope.members), *clients]
-    if far.role in ("any", "follower") and far.mode in (None, "one") and far.part is None:
+    if far.role in ("any", "follower") and far.mode in (None, "one", "busiest") and far.part is None:
         eligible = [name for name in others if far.role == "any" or name != scope.leader]
         roster = replace(roster, names=others) if eligible else roster  # Do not draw the same member twice.
-    elif far.labels is not None and far.mode == "one":
+    elif far.labels is not None and far.mode in ("one", "busiest"):
         fits = any(far.labels.items() <= scope.labels.get(name, {}).items() for name in others)
         roster = replace(roster, names=others) if fits else roster
     return [*members_of(far, roster, random.Random(seed + 1)), *clients]

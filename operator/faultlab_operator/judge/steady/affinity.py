@@ -1,7 +1,11 @@
-"""Finds faults that the load can have missed because its Service sends all of it to one pod. Pure."""
+"""Finds faults that the load can have missed because its Service sends all of it to one pod. Pure.
+
+This is a guess, for runs that did not measure the pods' traffic.
+"""
 
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.traffic import is_measured
 from faultlab_operator.runs.record import RunRecord
 
 
@@ -14,5 +18,6 @@ def missed_by_affinity(record: RunRecord) -> list[Reason]:
         fault
         for fault in record.faults
         if 0 < len(behind.intersection(fault.pods or ())) < len(record.sticky)
+        and not is_measured(record, fault.name)
     ]
     return [doubts.SESSION_AFFINITY.about(fault=fault.name) for fault in partial]

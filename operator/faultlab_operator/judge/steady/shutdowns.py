@@ -15,6 +15,7 @@ from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.judge.steady.requests import Requests
+from faultlab_operator.judge.traffic import is_measured
 from faultlab_operator.judge.windows import history_ns
 from faultlab_operator.runs.record import RunRecord
 
@@ -25,13 +26,13 @@ FEWEST_NEAR: Final = 10
 
 def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> str:
     """A clause about a pod that was removed in the period unnoticed; empty if there is none."""
-    replacements = [
-        fault.replacement
+    replacements = {
+        fault.name: fault.replacement
         for fault in (record.faults if period.is_fault else ())
         if fault.replacement is not None
         and fault.onset is not None
         and any(window.holds(history_ns(record, fault.onset)) for window in period.windows)
-    ]
+    }
     if not replacements:
         return ""
     around = Window(period.windows[0].start_ns - NEAR_NS, period.windows[-1].end_ns + NEAR_NS)
@@ -41,7 +42,7 @@ def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> st
         ends_ns.append(request.end_ns)
         users.add(request.user)
     ends_ns.sort()
-    for replacement in replacements:
+    for fault, replacement in replacements.items():
         for what, time_ns in _moments(record, replacement):
             near = bisect_left(starts_ns, time_ns + NEAR_NS) - bisect_right(ends_ns, time_ns - NEAR_NS)
             if near < FEWEST_NEAR:
@@ -49,7 +50,7 @@ def missed_shutdown(record: RunRecord, requests: Requests, period: Period) -> st
                     f"the load made only {counted(near, 'request')} within {duration(NEAR_NS)} of when "
                     f"{what}, and {FEWEST_NEAR} are needed: use more users"
                 )
-        if spared := _too_few_users(record, replacement, len(users)):
+        if not is_measured(record, fault) and (spared := _too_few_users(record, replacement, len(users))):
             return spared
     return ""
 
@@ -62,7 +63,7 @@ def _moments(record: RunRecord, replacement: Replacement) -> Iterator[tuple[str,
 
 
 def _too_few_users(record: RunRecord, replacement: Replacement, users: int) -> str:
-    """A user who keeps its connection open stays with one pod."""
+    """A guess, for runs that did not measure traffic: a user's open connection stays with one pod."""
     replicas = Counter(record.workloads.get(member) for member in record.members.get(record.under_load, ()))
     for workload, removed in Counter(pod.workload for pod in replacement.removed).items():
         if users * removed < replicas[workload]:

@@ -229,7 +229,8 @@ def test_no_proposal_has_more_pods_than_the_lab_takes() -> None:
     assert "restart-web" in found
     no_room_to_surge = proposed(*app("web", replicas=240))
     assert "restart-web" not in no_room_to_surge
-    assert no_room_to_surge["delete-web"]["load"]["users"] == 240
+    assert fault_of(no_room_to_surge["delete-web"])["target"]["mode"] == "busiest"
+    assert fault_of(found["kill-web"])["target"]["mode"] == "busiest"
     with pytest.raises(CliError, match="Deployment web does not fit"):
         proposed(*app("web", replicas=251))
 

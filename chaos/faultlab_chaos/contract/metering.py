@@ -1,0 +1,68 @@
+"""`POST /v1/meter` (`ReadMeters` -> `MeterReadings`): the messages that pods have sent and received.
+
+The first request that names a pod starts its meter, and each further one returns what is new. A meter ends
+when its reader no longer names the pod, or has not asked for `LEASE_S`.
+"""
+
+from typing import Annotated, Final
+
+import msgspec
+from msgspec import Meta
+
+from faultlab_chaos.contract.wire import PodRef
+
+LEASE_S: Final = 10.0
+MAX_SIZES: Final = 16
+"""For one flow and reading. Messages of further sizes count as `OTHER_SIZE`."""
+
+CONNECT: Final = 0
+"""In place of a size: an attempt to open a TCP connection."""
+SCRAPE: Final = -1
+"""In place of a size: an HTTP request for metrics, or its answer."""
+OTHER_SIZE: Final = -2
+
+
+class ReadMeters(msgspec.Struct, frozen=True, rename="camel"):
+    reader: Annotated[str, Meta(min_length=1, max_length=128)]
+    """Each reader has meters of its own."""
+    pods: Annotated[tuple[PodRef, ...], Meta(max_length=1024)]
+    probe_ports: tuple[int, int] = (0, 0)
+    """TCP connections from these ports (the first, and the one after the last) are left out, as the agents'
+    own probes are."""
+
+
+class Count(msgspec.Struct, frozen=True, array_like=True):
+    """The messages of one size and direction. A message is a datagram, or what one side of a TCP connection
+    sent in one go."""
+
+    sent: bool
+    size: int
+    """The payload in bytes, or one of the constants above."""
+    messages: int
+
+
+class Flow(msgspec.Struct, frozen=True, array_like=True):
+    """A pod's traffic with one address and server port."""
+
+    peer: str
+    """Empty for the node itself, from which the kubelet's probes come."""
+    port: int
+    """The server's port; 0 if that cannot be told from the client's."""
+    is_client: bool
+    """Whether `port` is the peer's."""
+    counts: tuple[Count, ...]
+
+
+class MeterReading(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    flows: tuple[Flow, ...] = ()
+    is_first: bool = False
+    """The meter has just been started."""
+    is_sample: bool = False
+    """The pod was too busy to look at every packet. The counts are estimates, and may lack a small flow."""
+    problem: str = ""
+    """Why the pod has no meter."""
+
+
+class MeterReadings(msgspec.Struct, frozen=True, rename="camel"):
+    pods: dict[str, MeterReading]
+    """By the pod's name. Starting a meter takes time, so some pods may only appear in a later answer."""

@@ -1,0 +1,150 @@
+"""Turns a pod's packets into counts of messages, by peer, port, direction and size. Pure.
+
+Of a payload it only looks at whether it begins a request for metrics, and it keeps none.
+"""
+
+import re
+import socket
+import struct
+from collections import Counter, defaultdict
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from faultlab_chaos.contract import traffic
+from faultlab_chaos.contract.metering import CONNECT, MAX_SIZES, OTHER_SIZE, SCRAPE
+from faultlab_chaos.metering.tap import SYN, Packet
+
+ONE_GO_S: Final = 0.1
+"""Segments within this time are one message, unless the other side speaks in between. Headers and body often
+travel apart, by as much as a delayed acknowledgement."""
+MAX_CONNECTIONS: Final = 1024
+"""Beyond that, the connection that has been silent longest is forgotten."""
+_EPHEMERAL: Final = range(32_768, 65_536)
+_DNS: Final = 53
+_ACK: Final = 0x10
+_SCRAPE_REQUEST: Final = re.compile(rb"GET (/[\w.-]+)*/(metrics|prometheus)[ /?]")
+_PORTS: Final = struct.Struct("!HH")
+_TCP: Final = struct.Struct("!4xI4xBB")
+
+
+class FlowKey(NamedTuple):
+    """See `contract.metering.Flow`."""
+
+    address: bytes
+    port: int
+    is_client: bool
+
+
+Sizes = Counter[tuple[bool, int]]
+"""Messages by whether the pod sent them, and by size."""
+
+
+@dataclass(slots=True)
+class _Connection:
+    flow: FlowKey
+    ends: dict[bool, int] = field(default_factory=dict)
+    """For each direction, the sequence number after the last byte that was counted."""
+    sent: bool = False
+    began_s: float = 0.0
+    size: int = 0
+    """With `sent` and `began_s`: the message that may still grow."""
+    scraper: bool | None = None
+    """During a scrape, whether it was the pod that asked."""
+
+
+class MessageCounter:
+    """For one pod. TCP connections from `probe_ports` are left out."""
+
+    def __init__(self, probe_ports: range) -> None:
+        self._probe_ports = probe_ports
+        self._connections: dict[tuple[bytes, int, int], _Connection] = {}
+        self._flows: defaultdict[FlowKey, Sizes] = defaultdict(Counter)
+
+    def count(self, packets: Iterable[Packet], now_s: float) -> dict[FlowKey, Sizes]:
+        """Returns the messages that have become complete since the last call."""
+        for packet in packets:
+            with suppress(struct.error, IndexError):  # A packet that is shorter than its own headers.
+                self._add(packet)
+        for connection in self._connections.values():
+            if connection.size and abs(now_s - connection.began_s) > ONE_GO_S:
+                self._complete(connection)
+        flows, self._flows = self._flows, defaultdict(Counter)
+        return flows
+
+    def _add(self, packet: Packet) -> None:
+        head = packet.head
+        if head[0] >> 4 == 6:
+            protocol, start, address = head[6], 40, head[24:40] if packet.sent else head[8:24]
+        elif int.from_bytes(head[6:8]) & 0x1FFF:
+            return  # A later fragment of a datagram that has been counted.
+        else:
+            protocol, start, address = (
+                head[9],
+                (head[0] & 15) * 4,
+                head[16:20] if packet.sent else head[12:16],
+            )
+        if protocol not in (socket.IPPROTO_TCP, socket.IPPROTO_UDP):
+            self._note(FlowKey(address, 0, False), packet.sent, max(packet.length - start, 1))
+            return
+        source, target = _PORTS.unpack_from(head, start)
+        own, other = (source, target) if packet.sent else (target, source)
+        if other == _DNS:
+            return  # A lookup only accompanies other traffic.
+        if protocol == socket.IPPROTO_UDP:
+            self._note(_flow_of(address, own, other), packet.sent, max(packet.length - start - 8, 1))
+        elif not (self._is_probe(own) or self._is_probe(other)):
+            self._add_segment(packet, start, (address, own, other))
+
+    def _is_probe(self, port: int) -> bool:
+        return port in self._probe_ports or port in traffic.PROBE_PORTS
+
+    def _add_segment(self, packet: Packet, start: int, ends: tuple[bytes, int, int]) -> None:
+        sequence, header_words, flags = _TCP.unpack_from(packet.head, start)
+        payload_at = start + (header_words >> 4) * 4
+        connection = self._connection(ends)
+        if flags & SYN:
+            connection.ends.pop(packet.sent, None)  # The same ports may be used again.
+            if not flags & _ACK:
+                self._note(connection.flow, packet.sent, CONNECT)
+            return
+        size = packet.length - payload_at
+        end = (sequence + size) % 2**32
+        beyond = (end - connection.ends.get(packet.sent, sequence)) % 2**32
+        if size <= 0 or not 0 < beyond < 2**31:
+            return  # A retransmission.
+        connection.ends[packet.sent] = end
+        if connection.sent != packet.sent or packet.time_s - connection.began_s > ONE_GO_S:
+            self._complete(connection)
+        if not connection.size:
+            connection.sent, connection.began_s = packet.sent, packet.time_s
+            if _SCRAPE_REQUEST.match(packet.head, payload_at):
+                connection.scraper = packet.sent
+            elif connection.scraper == packet.sent:
+                connection.scraper = None
+        connection.size += min(size, beyond)
+
+    def _connection(self, ends: tuple[bytes, int, int]) -> _Connection:
+        connection = self._connections.pop(ends, None) or _Connection(_flow_of(*ends))
+        self._connections[ends] = connection
+        if len(self._connections) > MAX_CONNECTIONS:
+            self._complete(self._connections.pop(next(iter(self._connections))))
+        return connection
+
+    def _complete(self, connection: _Connection) -> None:
+        if connection.size:
+            size = connection.size if connection.scraper is None else SCRAPE
+            self._note(connection.flow, connection.sent, size)
+            connection.size = 0
+
+    def _note(self, flow: FlowKey, sent: bool, size: int) -> None:
+        sizes = self._flows[flow]
+        has_room = size <= 0 or (sent, size) in sizes or len(sizes) < MAX_SIZES
+        sizes[sent, size if has_room else OTHER_SIZE] += 1
+
+
+def _flow_of(address: bytes, own: int, other: int) -> FlowKey:
+    """The server's port is the lower one, unless both are of the kind that the kernel gives to clients."""
+    port = min(own, other)
+    return FlowKey(address, 0, False) if port in _EPHEMERAL else FlowKey(address, port, port != own)

@@ -1,0 +1,109 @@
+"""Serves `contract.metering`: keeps a meter in each pod for as long as somebody reads it."""
+
+import functools
+import socket
+import threading
+import time
+from collections import Counter, defaultdict
+from dataclasses import dataclass, field
+from typing import Final
+
+from faultlab_chaos.agent.containers import ContainerFinder
+from faultlab_chaos.contract.metering import LEASE_S, Count, Flow, MeterReading, MeterReadings, ReadMeters
+from faultlab_chaos.contract.wire import PodRef
+from faultlab_chaos.errors import ChaosError
+from faultlab_chaos.metering.messages import MessageCounter, Sizes
+from faultlab_chaos.metering.tap import Tap
+
+MAX_METERS: Final = 256
+"""Of all readers together. Each takes two descriptors and 64 KiB."""
+STARTING_S: Final = 0.5
+"""The time that one request may spend on starting meters: the kernel needs some milliseconds for each."""
+
+
+@dataclass
+class _Meter:
+    tap: Tap
+    counter: MessageCounter
+
+
+@dataclass
+class _Reader:
+    asked_s: float = 0.0
+    meters: dict[tuple[str, str, str], _Meter] = field(default_factory=dict)
+
+
+class Meters:
+    """The meters of one node. Its methods block, and must run in a worker thread."""
+
+    def __init__(self, finder: ContainerFinder) -> None:
+        self._finder = finder
+        self._readers: defaultdict[str, _Reader] = defaultdict(_Reader)
+        self._lock = threading.Lock()
+
+    def read(self, request: ReadMeters) -> MeterReadings:
+        with self._lock:
+            reader = self._readers[request.reader]
+            reader.asked_s = time.monotonic()
+            # A pod keeps its network when a container is restarted, so the container is no part of the key.
+            wanted = {(pod.namespace, pod.name, pod.uid): pod for pod in request.pods}
+            for key in reader.meters.keys() - wanted.keys():
+                _close(reader.meters.pop(key))
+            readings = {wanted[key].name: _reading(meter) for key, meter in reader.meters.items()}
+            deadline_s = time.monotonic() + STARTING_S
+            for key, pod in wanted.items():
+                if key not in reader.meters and time.monotonic() < deadline_s:
+                    try:
+                        reader.meters[key] = self._start(pod, range(*request.probe_ports))
+                        readings[pod.name] = MeterReading(is_first=True)
+                    except (ChaosError, OSError) as error:
+                        readings[pod.name] = MeterReading(problem=str(error))
+            return MeterReadings(readings)
+
+    def expire(self, lease_s: float = LEASE_S) -> None:
+        """Ends the meters that nobody has read for this long. Each keeps its pod's namespace in being."""
+        with self._lock:
+            for name, reader in list(self._readers.items()):
+                if time.monotonic() - reader.asked_s >= lease_s:
+                    for meter in self._readers.pop(name).meters.values():
+                        _close(meter)
+
+    def _start(self, pod: PodRef, probe_ports: range) -> _Meter:
+        if sum(len(reader.meters) for reader in self._readers.values()) >= MAX_METERS:
+            raise ChaosError(f"the agent already measures {MAX_METERS} pods")
+        container = self._finder.find([pod])[pod]
+        if isinstance(container, ChaosError):
+            raise container
+        with self._finder.open(container) as namespace:
+            return _Meter(namespace.run(Tap), MessageCounter(probe_ports))
+
+
+def _close(meter: _Meter) -> None:
+    """Does not wait: the kernel takes as long to close a tap as to open it."""
+    threading.Thread(target=meter.tap.close, name="closing a tap", daemon=True).start()
+
+
+def _reading(meter: _Meter) -> MeterReading:
+    packets, missed = meter.tap.read()
+    scale = 1 + missed / max(len(packets), 1)
+    by_peer: defaultdict[tuple[str, int, bool], Sizes] = defaultdict(Counter)
+    for key, sizes in meter.counter.count(packets, time.time()).items():
+        by_peer[_peer(key.address), key.port, key.is_client].update(sizes)
+    flows = []
+    for (peer, port, is_client), sizes in by_peer.items():
+        counts = tuple(Count(sent, size, round(count * scale)) for (sent, size), count in sizes.items())
+        flows.append(Flow(peer, port, is_client, counts))
+    return MeterReading(tuple(flows), is_sample=missed > 0)
+
+
+@functools.lru_cache(maxsize=4096)
+def _peer(address: bytes) -> str:
+    """Returns the address as text, or nothing if it is one of the node's own."""
+    family = socket.AF_INET6 if len(address) == 16 else socket.AF_INET
+    text = socket.inet_ntop(family, address)
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as route:
+            route.connect((text, 9))  # This only looks up the route, and sends nothing.
+            return "" if route.getsockname()[0] == text else text
+    except OSError:
+        return text

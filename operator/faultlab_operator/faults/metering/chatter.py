@@ -1,0 +1,117 @@
+"""Tells work from chatter, for the messages of one shape between two pods. Pure.
+
+Work is what the load causes. Chatter, such as a keep-alive or a health check, goes on at the same rate while
+the load is silent: before it has started, and after it has ended. Messages are only called chatter once that
+has been seen, because a run whose targets carried nothing else cannot pass.
+"""
+
+import statistics
+from collections.abc import Sequence
+from itertools import pairwise
+from typing import Final, Literal, NamedTuple, TypeAlias
+
+from faultlab_operator.faults.metering.series import Series, Span
+
+Nature: TypeAlias = Literal["work", "chatter", "unclear", "pending"]
+"""`pending` is unclear so far, and may turn out to be chatter if the measurement goes on."""
+
+SHORTEST_S: Final = 0.9
+"""No rate is taken over less time, and messages that are closer together may have one cause."""
+AT_ONCE_S: Final = 2.0
+"""How soon after `loaded` has begun the load's first request has its consequences."""
+PROBES_PER_S: Final = 2.0
+"""What probes with a period of several seconds add up to. A few quiet seconds may miss them."""
+
+
+class Times(NamedTuple):
+    """The parts of a run, as far as one pod was measured in them."""
+
+    before: Span
+    """The load had not sent anything yet."""
+    calm: Span
+    """From the load's start to the first fault. A fault may silence chatter, or thin out work."""
+    loaded: Span
+    """From the load's start to the end of the fault in question."""
+    after: Span
+    """The load had ended, and all faults were healed."""
+
+    @property
+    def under_load(self) -> list[Span]:
+        return [span for span in (self.calm, self.loaded) if span.length_s >= SHORTEST_S]
+
+
+class Witness(NamedTuple):
+    """Messages of the same shape, at the same pod or at one of its replicas: the pod itself may be gone."""
+
+    series: Series
+    times: Times
+
+
+def nature_of(series: Series, times: Times, replicas: Sequence[Witness], *, is_client: bool) -> Nature:
+    if grew_with_the_load(series, times) or _began_with_the_load(series, times):
+        return "work"
+    # A slow worker takes its first job at once, and works off its backlog after the load at the same pace.
+    if is_client and times.loaded.start_s < series.times_s[0] <= times.loaded.start_s + AT_ONCE_S:
+        return "unclear"
+    witnesses = [Witness(series, times), *replicas]
+    if any(_goes_on_without_the_load(series, times, witness) for witness in witnesses):
+        return "chatter"
+    return "pending" if _may_yet_recur(series, times, witnesses) else "unclear"
+
+
+def grew_with_the_load(series: Series, times: Times) -> bool:
+    """Whether the messages were several times as frequent under load as just before it."""
+    if times.before.length_s < SHORTEST_S:
+        return False
+    at_most = (series.count(times.before) + series.largest(times.calm)) / times.before.length_s
+    return any(series.count(span) > 3 * max(at_most, 1) * span.length_s for span in times.under_load)
+
+
+def exceeds_probes(all_series: Sequence[Series], times: Times) -> bool:
+    """Whether more came from a pod's node than the kubelet's and the operator's probes explain."""
+
+    def rate(span: Span) -> float:
+        return sum(series.count(span) for series in all_series) / span.length_s
+
+    quiet = [rate(span) for span in (times.before, times.after) if span.length_s >= SHORTEST_S]
+    return any(rate(span) > 2 * max(quiet, default=0.0) + PROBES_PER_S for span in times.under_load)
+
+
+def _began_with_the_load(series: Series, times: Times) -> bool:
+    """Whether the first message came too late for a series that had been running all along."""
+    gap_s, first_s = _usual_gap_s(series), series.times_s[0]
+    if gap_s is None or first_s <= times.loaded.start_s or len(series.times(times.loaded)) < 3:
+        return False
+    return first_s - times.before.start_s > 1.5 * gap_s + 0.5
+
+
+def _goes_on_without_the_load(series: Series, times: Times, witness: Witness) -> bool:
+    before, after = witness.times.before, witness.times.after
+    for quiet in ([before], [after], [before, after]):
+        seen_s = [time_s for span in quiet for time_s in witness.series.times(span)]
+        # A single burst after the load may be the last flush of a buffer.
+        if not seen_s or seen_s[-1] - seen_s[0] < SHORTEST_S:
+            continue
+        rate = sum(map(witness.series.count, quiet)) / sum(span.length_s for span in quiet)
+        burst = max(map(witness.series.largest, quiet))
+        loaded = [(series.count(span), rate * span.length_s) for span in times.under_load]
+        is_not_more = all(count <= 1.3 * expected + burst for count, expected in loaded)
+        # Far more traffic without the load is a start-up or a backlog, and says nothing about the rest.
+        is_not_far_less = any(3 * (count + 1) >= expected for count, expected in loaded)
+        if is_not_more and is_not_far_less:
+            return True
+    return False
+
+
+def _may_yet_recur(series: Series, times: Times, witnesses: Sequence[Witness]) -> bool:
+    # Of a single message it is only known that the next one took longer than the load.
+    gap_s = _usual_gap_s(series) or times.after.start_s - times.loaded.start_s
+    seen_s = [time_s for each in witnesses for time_s in each.series.times(each.times.after)]
+    now_s = max(each.times.after.end_s for each in witnesses)
+    silent_s = now_s - max(seen_s, default=times.after.start_s)
+    return silent_s < 1.5 * gap_s + 1.5 and now_s - times.after.start_s < 4 * gap_s + 2
+
+
+def _usual_gap_s(series: Series) -> float | None:
+    gaps = [later - earlier for earlier, later in pairwise(series.times_s)]
+    return statistics.median_high(gaps) if gaps else None

@@ -1,0 +1,56 @@
+"""Counts over time, in bounded memory. Times are wall times in seconds. Pure."""
+
+from array import array
+from bisect import bisect_right
+from typing import Final, NamedTuple
+
+MAX_READINGS: Final = 512
+_KEPT_EXACT: Final = 128
+"""At both ends of a series: that is where the load begins and ends."""
+
+
+class Span(NamedTuple):
+    """The time after `start_s`, up to and including `end_s`."""
+
+    start_s: float
+    end_s: float
+
+    @property
+    def length_s(self) -> float:
+        return max(self.end_s - self.start_s, 0.0)
+
+
+class Series:
+    """The readings at which a counter had grown. A long series merges neighbours in its middle."""
+
+    def __init__(self) -> None:
+        self.times_s = array("d")
+        self._totals = array("q", [0])
+
+    def add(self, time_s: float, count: int) -> None:
+        """Times must not decrease."""
+        if self.times_s and self.times_s[-1] >= time_s:
+            self._totals[-1] += count
+            return
+        self.times_s.append(time_s)
+        self._totals.append(self._totals[-1] + count)
+        if len(self.times_s) > MAX_READINGS:
+            del self.times_s[_KEPT_EXACT:-_KEPT_EXACT:2]
+            del self._totals[_KEPT_EXACT + 1 : -_KEPT_EXACT : 2]
+
+    def count(self, span: Span) -> int:
+        first, last = self._within(span)
+        return self._totals[last] - self._totals[first]
+
+    def times(self, span: Span) -> list[float]:
+        first, last = self._within(span)
+        return self.times_s[first:last].tolist()
+
+    def largest(self, span: Span) -> int:
+        """The most that the counter grew from one reading to the next."""
+        growth = (self._totals[index + 1] - self._totals[index] for index in range(*self._within(span)))
+        return max(growth, default=0)
+
+    def _within(self, span: Span) -> tuple[int, int]:
+        first = bisect_right(self.times_s, span.start_s)
+        return first, max(bisect_right(self.times_s, span.end_s), first)

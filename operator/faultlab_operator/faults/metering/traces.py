@@ -1,0 +1,122 @@
+"""What the meters of some pods have reported so far. Pure."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from faultlab_chaos.contract.metering import MAX_SIZES, OTHER_SIZE, MeterReading
+from faultlab_operator.faults.metering.series import Series
+
+NODE: Final = ""
+"""The address of whatever comes from the pod's node or from the operator."""
+MAX_FLOWS: Final = 64
+"""For each pod. Further ones are merged into one, which counts as work."""
+MAX_PODS: Final = 1024
+
+
+class Pod(NamedTuple):
+    """A pod whose traffic is of interest."""
+
+    name: str
+    uid: str
+    addresses: tuple[str, ...]
+    group: str
+    """Pods of one group are replicas of each other. Empty for a load."""
+
+    @property
+    def is_load(self) -> bool:
+        return not self.group
+
+
+class FlowKey(NamedTuple):
+    """See `contract.metering.Flow`."""
+
+    address: str
+    port: int
+    is_client: bool
+
+
+class Shape(NamedTuple):
+    """What can be seen of a message without reading it."""
+
+    sent: bool
+    size: int
+
+    def resembles(self, other: "Shape") -> bool:
+        """A counter or a time in a message changes its size a little."""
+        if min(self.size, other.size) <= 0:
+            return self == other
+        return self.sent == other.sent and abs(self.size - other.size) <= 1 + self.size // 20
+
+
+Flow = dict[Shape, Series]
+_FURTHER_FLOWS: Final = FlowKey("others", 0, False)
+
+
+@dataclass
+class Trace:
+    """One pod's traffic. A StatefulSet's replacement has the same name, and a trace of its own."""
+
+    pod: Pod
+    since_s: float
+    until_s: float
+    gaps: Series = field(default_factory=Series)
+    """The readings after which messages may be missing."""
+    flows: dict[FlowKey, Flow] = field(default_factory=dict)
+
+
+class Traces:
+    def __init__(self) -> None:
+        self.by_uid: dict[str, Trace] = {}
+        self.readings = Series()
+        self.problems: dict[str, str] = {}
+        """Why a pod has never been measured, by its name."""
+        self._pod_at: dict[str, Pod] = {}
+
+    def pod_at(self, address: str) -> Pod | None:
+        return self._pod_at.get(address)
+
+    def are_partners(self, pod: Pod, address: str) -> bool:
+        """Whether all that passes between the two is work: it is the load's, or it is replication."""
+        other = self._pod_at.get(address)
+        return other is not None and (pod.is_load or other.is_load or other.group == pod.group)
+
+    def add(self, time_s: float, pods: Iterable[Pod], readings: Mapping[str, MeterReading]) -> None:
+        """`readings` are by the pod's name."""
+        self.readings.add(time_s, 1)
+        known = [pod for pod in pods if pod.uid in self.by_uid or len(self.by_uid) < MAX_PODS]
+        self._pod_at.update((address, pod) for pod in known for address in pod.addresses)
+        for pod in known:
+            reading, trace = readings.get(pod.name), self.by_uid.get(pod.uid)
+            if trace is not None and (reading is None or reading.is_first or reading.is_sample):
+                # An answer that was lost took its counts with it.
+                trace.gaps.add(trace.until_s, 1)
+            if reading is None:
+                continue
+            if reading.problem:
+                if trace is None:
+                    self.problems[pod.name] = reading.problem
+                continue
+            self.problems.pop(pod.name, None)
+            trace = self.by_uid.setdefault(pod.uid, Trace(pod, time_s, time_s))
+            trace.until_s = time_s
+            self._count(trace, time_s, reading)
+
+    def _count(self, trace: Trace, time_s: float, reading: MeterReading) -> None:
+        for each in reading.flows:
+            key = FlowKey(each.peer, each.port, each.is_client)
+            if key not in trace.flows and len(trace.flows) >= MAX_FLOWS:
+                key = _FURTHER_FLOWS
+                trace.gaps.add(time_s, 1)
+            flow = trace.flows.setdefault(key, {})
+            by_size = key != _FURTHER_FLOWS and not self.are_partners(trace.pod, key.address)
+            for count in each.counts:
+                shape = Shape(count.sent, count.size) if by_size else Shape(False, OTHER_SIZE)
+                _series_of(flow, shape).add(time_s, count.messages)
+
+
+def _series_of(flow: Flow, shape: Shape) -> Series:
+    known = next((each for each in flow if each.resembles(shape)), None)
+    if known is None:
+        known = shape if len(flow) < MAX_SIZES or shape.size <= 0 else Shape(False, OTHER_SIZE)
+    return flow.setdefault(known, Series())

@@ -1,0 +1,87 @@
+"""Doubts a run whose faults met no traffic. Pure."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from faultlab.contract.pod_traffic import FaultTraffic, PodTraffic
+from faultlab_operator.common.formatting import names, percent
+from faultlab_operator.common.workloads import few
+from faultlab_operator.judge import doubts
+from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.runs.record import RunRecord
+
+MOST_NAMED: Final = 4
+MOST_NOTES: Final = 2
+
+
+def is_measured(record: RunRecord, fault: str) -> bool:
+    """Whether the run knows which traffic this fault met. Those of earlier releases do not."""
+    return any(each.fault == fault and each.met != "unmeasured" for each in record.traffic)
+
+
+def idle_target_doubts(record: RunRecord) -> list[Reason]:
+    """Returns a reason for each entry of the timeline that met nothing. Rounds and a nemesis choose their
+    targets at random, so one of their faults that met traffic is enough."""
+    unmatched = {fault.name for fault in record.faults if fault.matched_traffic is False}
+    idle = [rounds[0] for rounds in _by_entry(record) if all(each.met == "nothing" for each in rounds)]
+    # Another doubt says that a fault matched no packet at all.
+    idle = [each for each in idle if each.fault not in unmatched]
+    return [_idle_links(each) if each.on_links else _idle_pods(each) for each in idle]
+
+
+def traffic_notes(record: RunRecord) -> list[str]:
+    """Returns sentences about the faults of which it is not known whether they met any work."""
+    notes = []
+    for rounds in _by_entry(record):
+        if any(each.met == "work" for each in rounds):
+            continue
+        for each in rounds:
+            if each.met == "unclear":
+                notes.append(
+                    f"{each.fault} met only a few messages, which may have been keep-alives and not work: "
+                    "see the table of traffic."
+                )
+            elif each.problem:
+                notes.append(f"The traffic that {each.fault} met could not be measured: {each.problem}.")
+    return notes[:MOST_NOTES]
+
+
+def _by_entry(record: RunRecord) -> list[list[FaultTraffic]]:
+    """Leaves out the entries whose targets are idle on purpose."""
+    idle = {index for index, entry in enumerate(record.scenario_spec.timeline) if entry.idle_target}
+    by_entry: dict[int | None, list[FaultTraffic]] = {}
+    for each in record.traffic:
+        if each.entry not in idle:
+            by_entry.setdefault(each.entry, []).append(each)
+    return list(by_entry.values())
+
+
+def _idle_pods(traffic: FaultTraffic) -> Reason:
+    targets = [pod for pod in traffic.pods if pod.is_target]
+    groups = {pod.group for pod in targets}
+    replicas = [pod for pod in traffic.pods if pod.group in groups and pod.share]
+    if replicas:
+        busiest = sorted(replicas, key=lambda pod: pod.share or 0, reverse=True)
+        went = _some([f"{pod.pod} ({percent(pod.share or 0)})" for pod in busiest])
+        change = "Write `mode: busiest` in the target, or give the load more connections"
+    else:
+        went = _some([pod.pod for pod in traffic.pods if pod.share]) or "none of the system's pods"
+        change = "Send requests that need the target, or choose another one"
+    carried = "only keep-alives or scrapes" if _has_chatter(targets) else "no traffic"
+    pods = names(few([pod.pod for pod in targets]))
+    return doubts.IDLE_TARGET.about(fault=traffic.fault, pods=pods, carried=carried, went=went, change=change)
+
+
+def _idle_links(traffic: FaultTraffic) -> Reason:
+    went = _some([pod.pod for pod in traffic.pods if pod.share]) or "none of the system's pods"
+    return doubts.IDLE_LINKS.about(fault=traffic.fault, went=went)
+
+
+def _has_chatter(pods: Sequence[PodTraffic]) -> bool:
+    return any(pod.chatter for pod in pods)
+
+
+def _some(texts: list[str]) -> str:
+    if len(texts) > MOST_NAMED:
+        texts = [*texts[: MOST_NAMED - 1], f"{len(texts) - MOST_NAMED + 1} more"]
+    return names(texts) if texts else ""

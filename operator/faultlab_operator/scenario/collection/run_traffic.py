@@ -1,0 +1,105 @@
+"""Measures the traffic of a run's pods, from before the load starts until after it has ended."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
+
+from faultlab.contract.load import SERVICE_PROTOCOLS
+from faultlab.contract.pod_traffic import FaultTraffic
+from faultlab.contract.run import FaultRecord
+from faultlab_operator.core import Key
+from faultlab_operator.core.cache import Object
+from faultlab_operator.faults.agents import Agents
+from faultlab_operator.faults.metering.sampler import TrafficSampler
+from faultlab_operator.faults.metering.survey import Survey
+from faultlab_operator.loads.pod import load_pod_name
+from faultlab_operator.scenario.manifests import fault_name, load_name
+from faultlab_operator.scenario.nemesis.plan import Scripted, planned_faults
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.services import Services
+from faultlab_operator.systems import SYSTEMS
+
+LONGEST_WAIT_S: Final = 35.0
+"""How long the measurement may go on after the load: enough to see a period of 15 s twice."""
+
+
+class RunTraffic:
+    """`systems` are the run's as they were last seen."""
+
+    def __init__(
+        self,
+        services: Services,
+        agents: Agents | None,
+        scenario: Scenario,
+        systems: Mapping[Key, Mapping[str, Any]],
+    ) -> None:
+        self._services = services
+        self._scenario = scenario
+        self._systems = systems
+        self._groups = {load_pod_name(load_name(scenario)): ""}
+        """By the name of each pod that has been part of the run: one that terminates may still serve."""
+        self._sampler = TrafficSampler(agents, self._grouped_pods)
+        self._ranked: list[Key] = []
+        self._waits_since_s: float | None = None
+        self.waited_s = 0.0
+        """The time from the first call of `needs_more_time` to the latest."""
+
+    def start(self) -> None:
+        """Repeatable."""
+        self._sampler.start()
+        for key in self._systems.keys() - set(self._ranked):
+            self._services.traffic_rankings[key] = lambda: Survey(self._sampler.traces).by_traffic()
+            self._ranked.append(key)
+
+    def close(self) -> None:
+        self._sampler.close()
+        while self._ranked:
+            self._services.traffic_rankings.pop(self._ranked.pop(), None)
+
+    def needs_more_time(self, faults: Sequence[FaultRecord]) -> bool:
+        """To be asked once the load has ended. Returns whether the verdict may depend on whether some thin
+        traffic goes on without the load."""
+        now_s = self._services.clock.now().timestamp()
+        self._waits_since_s = self._waits_since_s or now_s
+        self.waited_s = now_s - self._waits_since_s
+        if self.waited_s >= LONGEST_WAIT_S:
+            return False
+        survey, entries, timeline = (
+            Survey(self._sampler.traces, faults),
+            self._entries(),
+            self._scenario.spec.timeline,
+        )
+        return any(
+            survey.is_pending(fault)
+            for fault in faults
+            if fault.name in entries and not timeline[entries[fault.name]].idle_target
+        )
+
+    def records(self, faults: Sequence[FaultRecord]) -> tuple[FaultTraffic, ...]:
+        """For each fault that was injected; none if nothing was measured."""
+        traces = self._sampler.traces
+        if not (traces.by_uid or traces.problems):
+            return ()
+        survey, entries = Survey(traces, faults), self._entries()
+        return tuple(survey.of_fault(fault, entries.get(fault.name)) for fault in faults if fault.onset)
+
+    def _entries(self) -> dict[str, int]:
+        """The index of the timeline's entry, by the name of each of its rounds."""
+        spec, entries = self._scenario.spec, {}
+        for index, planned in enumerate(planned_faults(spec, seed=0)):
+            if isinstance(planned, Scripted):
+                entry = next(number for number, each in enumerate(spec.timeline) if each is planned.entry)
+                entries[fault_name(self._scenario.metadata.name, index)] = entry
+        return entries
+
+    def _grouped_pods(self) -> Iterator[tuple[Object, str]]:
+        """All members of a store replicate to each other. In a service, only the pods of one workload do."""
+        for key, manifest in self._systems.items():
+            topology = SYSTEMS[key.kind].topology
+            is_service = (manifest.get("spec") or {}).get("speaks") in SERVICE_PROTOCOLS
+            workloads = topology.workloads(manifest) if is_service else {}
+            for name in topology.members(manifest):
+                own = workloads[name].name if name in workloads else name
+                self._groups[name] = own if is_service else key.name
+        for name, group in self._groups.items():
+            if (pod := self._services.cache.get("Pod", self._scenario.metadata.namespace, name)) is not None:
+                yield pod, group
