@@ -12,7 +12,7 @@ from faultlab_operator.judge.expectations import ALWAYS_CHECKED
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.invariants import INVARIANTS
 from faultlab_operator.judge.measures import MEASURES
-from faultlab_operator.judge.steady.catalog import RECOVERED, STEADY
+from faultlab_operator.judge.steady.catalog import OF_PODS, READY_ENDPOINTS, RECOVERED, RESTARTS, STEADY
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check
 
@@ -28,6 +28,8 @@ _USUAL: Final = {
     "throughput": {"during": "after", "relativeTo": "before", "atLeast": "0.9"},
     "availability": {"during": "fault", "atLeast": "0.99"},
     RECOVERED: {"atMost": "10s"},
+    READY_ENDPOINTS: {"during": "fault", "atLeast": "1"},
+    RESTARTS: {"atMost": "0"},
 }
 """Bounds that a healthy service keeps. The library's are mostly there to show a weakness."""
 
@@ -65,7 +67,9 @@ class Explained:
         """For a general check, the systems that it can judge."""
         if self.check.name == ALWAYS_CHECKED:
             return "any"
-        if self.check.name in STEADY:
+        if self.check.name == READY_ENDPOINTS:
+            return "services"
+        if self.check.name in (*STEADY, RESTARTS):
             return "any service or store under load"
         if self.check.name in FIGURES:
             return "stores whose members report this figure, during `warmUp`, `settle` or `timeline.N`"
@@ -122,7 +126,7 @@ def _explain(check: Check[Any]) -> Explained:
     group = OF_SYSTEMS if is_own or name in FIGURES.keys() - STEADY.keys() else OF_STORES
     return Explained(
         check=check,
-        group=OF_REQUESTS if name in STEADY else group,
+        group=OF_REQUESTS if name in (*STEADY, *OF_PODS) else group,
         systems=tuple(sorted(systems)),
         needs=needs,
         takes=takes,
@@ -147,6 +151,8 @@ def _fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
     endpoint = ("endpoint",) if name in STEADY else ()
     if name in MEASURES or name in NUMBERS or name == RECOVERED:
         return ("atMost",), endpoint
+    if name in OF_PODS:
+        return (OF_PODS[name].by.healthy,), ("during",)
     if name in FIGURES or name in STEADY:
         return ("during", "atMost or atLeast"), ("relativeTo", *endpoint)
     return (), ("of",) if name in INVARIANTS else ()

@@ -19,7 +19,7 @@ from faultlab_operator.judge.expectations import check_expectations, is_proof
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.replaced_pods import unrecovered
-from faultlab_operator.judge.steady.catalog import RECOVERED, STEADY, check_of
+from faultlab_operator.judge.steady.catalog import OF_PODS, RECOVERED, STEADY, check_of
 from faultlab_operator.judge.steady.unready import unready_doubts
 from faultlab_operator.judge.subjects.contract import Subject
 from faultlab_operator.judge.traffic import idle_target_doubts
@@ -80,7 +80,7 @@ def _verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Sequence[
         return "Fail"
     if record.aborted:
         # Other expectations may have been unmet only because the run was cut short.
-        broke_a_bound = any(check.check in STEADY and not check.anomaly for check in failed)
+        broke_a_bound = any(check.check in (*STEADY, *OF_PODS) and not check.anomaly for check in failed)
         was_only_aborted = all(doubt is ABORTED for doubt in invalidity)
         return "Fail" if broke_a_bound and was_only_aborted else "Inconclusive"
     if invalidity:

@@ -288,6 +288,19 @@ ENDPOINTS_ABANDONED: Final = Doubt(
     invalidates=False,
 )
 
+# Would a new user have fared the same?
+
+NEW_USERS_REFUSED: Final = Doubt(
+    name="newUsersRefused",
+    condition="New connections to the Service failed more often than a bound on errors, availability or "
+    "recovery allows, while the load kept that bound on connections that were already open.",
+    words="new users could not get in {when}: {outage}. The load passed `{check}` on connections that were "
+    "already open. {remedy}",
+    remedy="Write `reconnectEvery: 0s` in the load, so that each request needs a new connection. A client "
+    "other than HttpUser's or FastHttpUser's has to reconnect by itself",
+    invalidates=False,
+)
+
 # Could the checks have seen the damage?
 
 NEVER_SERVED: Final = Doubt(

@@ -183,6 +183,8 @@ def load_config(
         options=dict(options or {}),
         locustfile=locustfile_of(load, secrets.variables if secrets else ()),
         transactions=spec.transactions.settings() if spec.transactions else None,
+        connection_probe=False if spec.connection_probe is False else msgspec.UNSET,
+        reconnect_every_ms=msgspec.UNSET if spec.reconnect_every is None else round(spec.reconnect_every.ms),
     )
 
 

@@ -326,6 +326,19 @@ class LoadTestSpec(Model):
         default=Duration("1s"),
         description="How long to wait for an answer, each time that an operation is sent.",
     )
+    reconnect_every: Duration | None = Field(
+        default=None,
+        description="For a service: the users replace a connection before it gets older than this, between "
+        "two requests, as a stream of new users would. With 0s each request has its own. It applies to the "
+        "default users, HttpUser and FastHttpUser, and not to other clients, such as gRPC's or a WebSocket. "
+        "By default, connections are kept.",
+    )
+    connection_probe: bool | None = Field(
+        default=None,
+        description="For a service, in a Scenario: five times a second, open a connection to the Service and "
+        "close it, to see whether a new user could get in. On unless it is false. Turn it off for a server "
+        "that bans hosts for that, as MySQL does.",
+    )
     retries: bool = Field(
         default=True,
         description="Send a write whose outcome is unknown again, at other members too, for up to three "
@@ -480,6 +493,8 @@ class LoadTest(Resource):
         _stays("fixedMap", optional=True),
         _stays("convergeFor", optional=True),
         _stays("operationTimeout"),
+        _stays("reconnectEvery", optional=True),
+        _stays("connectionProbe", optional=True),
         _stays("retries"),
         _stays("sessions"),
         _stays("clientAuth", optional=True),

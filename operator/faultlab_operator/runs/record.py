@@ -21,6 +21,7 @@ from faultlab_operator.common.pod_problems import Crash, Unready
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.merge_patch import merged
+from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord
 from faultlab_operator.runs.scenario_spec import RecordedSpec, read_spec
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile
@@ -116,6 +117,10 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     """The members' containers that had crashed, and were not ready again at the end."""
     unready: tuple[Unready, ...] = ()
     """The containers of the user's own pods that the faults left unready at the end."""
+    endpoints: EndpointsRecord | None = None
+    """None unless the load went to a Service, and in records of earlier releases."""
+    restarts: RestartsRecord | None = None
+    """None in simulations, and in records of earlier releases."""
     corrupted: tuple[str, ...] = ()
     """The pods whose files a fault corrupted."""
     history_bytes: int = 0

@@ -6,7 +6,14 @@ from typing import Annotated, ClassVar, Final
 from pydantic import Field
 
 from faultlab_operator.judge.figures.catalog import FIGURES
-from faultlab_operator.judge.steady.catalog import BY_ANOMALY, RECOVERED, STEADY
+from faultlab_operator.judge.steady.catalog import (
+    BY_ANOMALY,
+    OF_PODS,
+    READY_ENDPOINTS,
+    RECOVERED,
+    RESTARTS,
+    STEADY,
+)
 from faultlab_operator.resources.base import Model, OneOf, Rule, worded
 from faultlab_operator.resources.duration import ADVICE, cel_pattern
 from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
@@ -37,6 +44,7 @@ _NUMBERS: Final = sorted(name for system in SYSTEMS.values() for name in system.
 _BOUNDED: Final = " and ".join(f"check: {name}" for name in (*_TIMES, *_NUMBERS))
 _NUMBER: Final = r"^[0-9]{1,6}([.][0-9]{1,6})?$"
 _FIGURES: Final = [name for name in {**FIGURES, **STEADY} if name != RECOVERED]
+_OVER_PERIODS: Final = [*_FIGURES, *OF_PODS]
 
 PeriodName = Annotated[
     str,
@@ -89,8 +97,8 @@ class Expectation(Model):
     )
     during: PeriodName | None = Field(
         default=None,
-        description=f"The period over which a figure ({', '.join(_FIGURES)}) is measured: before, fault "
-        "(all of them), after; or warmUp, settle, or one fault such as timeline.0, until it heals or "
+        description=f"The period over which a figure ({', '.join(_OVER_PERIODS)}) is measured: before, "
+        "fault (all of them), after; or warmUp, settle, or one fault such as timeline.0, until it heals or "
         "the next one begins.",
     )
     relative_to: PeriodName | None = Field(
@@ -136,7 +144,7 @@ class Expectation(Model):
             f'this check needs a bound: write for example {{check: {_NUMBERS[0]}, atMost: "1.25"}}',
         ),
         Rule(
-            f"!has(self.atMost) || {_about(_TIMES + _NUMBERS + _FIGURES)}",
+            f"!has(self.atMost) || {_about(_TIMES + _NUMBERS + _OVER_PERIODS)}",
             f"atMost belongs to {_BOUNDED}, and to figures: leave it out here",
         ),
         Rule(
@@ -152,7 +160,7 @@ class Expectation(Model):
             'write a number in quotes, such as "1.25"',
         ),
         Rule(
-            f"!has(self.atMost) || {_IN_TIME} || !{_about(_NUMBERS + _FIGURES)} || "
+            f"!has(self.atMost) || {_IN_TIME} || !{_about(_NUMBERS + _OVER_PERIODS)} || "
             f"self.atMost.matches('{_NUMBER}')",
             'atMost is a number here: write it in quotes, such as "1.25"',
         ),
@@ -171,8 +179,18 @@ class Expectation(Model):
             "what is too low",
         ),
         Rule(
-            f"!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || {_about(_FIGURES)}",
-            f"during, relativeTo and atLeast belong to the checks {', '.join(_FIGURES)}: leave them out here",
+            f"!{_about([READY_ENDPOINTS])} || "
+            "(has(self.atLeast) && !has(self.atMost) && !has(self.relativeTo))",
+            'this check takes a lower bound only: write for example {check: readyEndpoints, atLeast: "2"}',
+        ),
+        Rule(
+            f"!{_about([RESTARTS])} || (has(self.atMost) && !has(self.atLeast) && !has(self.relativeTo))",
+            'this check takes an upper bound only: write for example {check: restarts, atMost: "0"}',
+        ),
+        Rule(
+            f"!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || {_about(_OVER_PERIODS)}",
+            f"during, relativeTo and atLeast belong to the checks {', '.join(_OVER_PERIODS)}: leave them out "
+            "here",
         ),
         Rule(
             f"!has(self.endpoint) || {_about(list(STEADY))}",

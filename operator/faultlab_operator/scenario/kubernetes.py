@@ -124,8 +124,11 @@ class KubernetesWorld:
         # An operator that takes over later has missed some traffic, and must not call a pod idle.
         if scenario.status.phase == "WarmUp" and (load.status is None or scenario.spec.load is None):
             run.traffic.start()
+        if scenario.status.phase in ("WarmUp", "Fault", "Heal", "Settle"):
+            run.watch_pods(scenario, faults.values())
         if scenario.status.phase in ("FinalRead", "Check"):
             run.cpu.close()
+            run.endpoints.close()
         elif load.status is not None and depends_on_cpu(scenario.spec):
             run.cpu.start()
         return self.seen

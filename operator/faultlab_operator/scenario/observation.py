@@ -128,6 +128,7 @@ def see_fault(fault: FaultResource) -> FaultSeen:
         closed=over and bool(failed or status.heal_verified_at or status.is_false("HealVerified")),
         refused=failed[0].message if failed else "",
         interrupted=_interruption(fault),
+        kills=FAULTS[fault.kind_name].kills(fault),
     )
 
 

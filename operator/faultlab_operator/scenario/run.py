@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import importlib.metadata
 import platform
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
@@ -22,6 +23,7 @@ from faultlab_operator.faults.agents import Agents
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import check_timeout_s
+from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord
 from faultlab_operator.runs.record import (
     HISTORY_FILE,
     RUN_FILE,
@@ -34,20 +36,22 @@ from faultlab_operator.runs.record import (
 )
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.cpu_sampler import CpuSampler
+from faultlab_operator.scenario.collection.endpoints import EndpointsSampler
 from faultlab_operator.scenario.collection.event_collector import EventCollector
 from faultlab_operator.scenario.collection.external_histories import Writers
 from faultlab_operator.scenario.collection.programs import ProgramCollector
+from faultlab_operator.scenario.collection.restarts import RestartLog
 from faultlab_operator.scenario.collection.run_traffic import RunTraffic
 from faultlab_operator.scenario.collection.transfer import Transfer
 from faultlab_operator.scenario.judge_process import JudgeProcess
-from faultlab_operator.scenario.manifests import load_name, systems_of
+from faultlab_operator.scenario.manifests import load_name, loaded_system, systems_of
 from faultlab_operator.scenario.nemesis.abilities import describe_left_out, impossible_faults
 from faultlab_operator.scenario.nemesis.recovery import Recovery
 from faultlab_operator.scenario.nemesis.spec import Nemesis
 from faultlab_operator.scenario.observation import Plain, see_faults
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.run_record import LoadAccount, corrupted_pods, names_of, run_record
-from faultlab_operator.scenario.world import Progress
+from faultlab_operator.scenario.world import FaultSeen, Progress
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.external_pods import EXTERNAL_SYSTEM_KIND
@@ -65,6 +69,8 @@ class OngoingRun:
         self.programs = ProgramCollector(services)
         self.cpu = CpuSampler(agents, lambda: self._pods(scenario))
         self.traffic = RunTraffic(services, agents, scenario, self.listening.found)
+        self.endpoints = EndpointsSampler(services.kube, scenario.metadata.namespace)
+        self._restarts = RestartLog()
         self.judge: JudgeProcess | None = None
         self.load_started_at: str | None = None
         self.history_complete = False
@@ -103,6 +109,8 @@ class OngoingRun:
         """What each fault did when it began."""
         self._standbys: set[str] = set()
         """The user's own pods that were not Ready at the end of the warm-up."""
+        self._earlier_endpoints: EndpointsRecord | None = None
+        self._earlier_restarts: RestartsRecord | None = None
         self._earlier_cpu: tuple[MachineCpu, ...] = ()
         """What a previous operator process measured."""
         self._earlier_traffic: tuple[FaultTraffic, ...] = ()
@@ -135,6 +143,16 @@ class OngoingRun:
         for fault in faults:
             if fault.injected_at:
                 self._first_effects.setdefault(fault.name, fault.does)
+
+    def watch_pods(self, scenario: Scenario, faults: Iterable[FaultSeen]) -> None:
+        """Records restarts, and the endpoints of the load's Service. To be called while the load runs."""
+        killed = [container for fault in faults for container in fault.kills]
+        self._restarts.add(time.time_ns(), self._member_pods(), killed)
+        key = loaded_system(scenario)
+        if key is not None and (system := self.listening.found.get(key)) is not None:
+            port = SYSTEMS[key.kind].topology.client_port(system)
+            if port is not None and port.service is not None:
+                self.endpoints.start(port.service)
 
     async def ask_nodes(self, nemesis: Nemesis, namespace: str, members: Iterable[str]) -> None:
         """Adds to `left_out`. Called before each fault, because a pod may have moved to another node."""
@@ -176,10 +194,14 @@ class OngoingRun:
         self._standbys = {pod["metadata"]["name"] for pod in pods} - ready_pods(pods)
 
     def _existing_pods(self) -> list[Object]:
+        return self._member_pods(EXTERNAL_SYSTEM_KIND)
+
+    def _member_pods(self, kind: str | None = None) -> list[Object]:
+        """The pods of the run's systems, or of those of one kind."""
         wanted = {
             (key.namespace, name)
             for key, manifest in self.listening.found.items()
-            if key.kind == EXTERNAL_SYSTEM_KIND
+            if kind in (None, key.kind)
             for name in SYSTEMS[key.kind].topology.members(manifest)
         }
         return [pod for each in sorted(wanted) if (pod := self._services.cache.get("Pod", *each))]
@@ -253,6 +275,8 @@ class OngoingRun:
             traffic=self.traffic.records(faults) or self._earlier_traffic,
             crashes=crashes([pod for pod in self._pods(scenario) if pod["metadata"]["name"] in members]),
             unready=self.unready(progress, faults),
+            endpoints=self.endpoints.record() or self._earlier_endpoints,
+            restarts=self._restarts.record() or self._earlier_restarts,
             corrupted=corrupted_pods(faults),
             history_bytes=history_bytes(self.directory),
             event_count=self.recorder.written,
@@ -262,6 +286,7 @@ class OngoingRun:
     async def close(self) -> None:
         self.cpu.close()
         self.traffic.close()
+        self.endpoints.close()
         await self.transfer.close()
         self.writers.close()
         self.listening.close()
@@ -285,6 +310,7 @@ class OngoingRun:
                 self.load_started(wall_ns(record.load_started_at))
             self.history_complete, self._earlier_cpu = record.history_complete, record.cpu
             self._earlier_traffic = record.traffic
+            self._earlier_endpoints, self._earlier_restarts = record.endpoints, record.restarts
             self.missed, self._shaped = record.missed, record.load_shaped
 
     def _versions(self, scenario: Scenario) -> dict[str, str]:

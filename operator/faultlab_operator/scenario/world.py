@@ -117,6 +117,8 @@ class FaultSeen:
     refused: str = ""
     """Why it was never injected, for good."""
     interrupted: str = ""
+    kills: frozenset[str] = frozenset()
+    """The ids of the containers that it has lately ended on purpose."""
 
 
 @dataclass(frozen=True)

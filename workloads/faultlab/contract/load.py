@@ -251,6 +251,11 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     locustfile: Locustfile | None = None
     """For SERVICE_PROTOCOLS. Without one each user asks for `/`, or connects and hangs up."""
     transactions: TransactionSettings | None = None
+    # These two are left out of the file unless they are set, because an earlier load refuses unknown fields.
+    connection_probe: bool | msgspec.UnsetType = msgspec.UNSET
+    """False turns off the probe of new connections: see `faultlab.contract.connections`."""
+    reconnect_every_ms: int | msgspec.UnsetType = msgspec.UNSET
+    """For a service: the age at which Locust's HTTP clients replace a connection."""
 
     @property
     def longest_operation_s(self) -> float:

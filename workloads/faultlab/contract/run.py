@@ -296,6 +296,21 @@ class PeriodFigures(msgspec.Struct, frozen=True, rename="camel"):
     p99_ms: float | None
 
 
+class ConnectionFigures(msgspec.Struct, frozen=True, rename="camel"):
+    """What a new user of a service would have met in one period."""
+
+    name: str
+    """`before`, `fault` or `after`."""
+    attempts: int
+    """The probe's connections; 0 if it was switched off."""
+    failed: int
+    excused: int
+    """Those that failed and do not count: a killed pod was leaving, or `failures` does not list them."""
+    fewest_endpoints: int | None
+    """The fewest ready endpoints of the Service; None if they were not recorded."""
+    no_endpoint_seconds: float
+
+
 class PeriodCpu(msgspec.Struct, frozen=True, rename="camel"):
     """The CPU in one period. Of several machines, the means are those of the one with the most pressure."""
 
@@ -352,6 +367,8 @@ class ServiceRecord(msgspec.Struct, frozen=True, rename="camel"):
     """None if no user started, and in runs of earlier releases."""
     exceptions: tuple[ExceptionRecord, ...] = ()
     """The most frequent first."""
+    connections: tuple[ConnectionFigures, ...] = ()
+    """Empty in runs of earlier releases."""
 
 
 class VerdictDocument(msgspec.Struct, frozen=True, rename="camel"):

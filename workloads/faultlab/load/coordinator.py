@@ -315,11 +315,16 @@ class Coordinator(Generic[WorkerT]):
         if self.worker:
             self.worker.recorder.flush()
         yield from merged_history(self._config, list(self._change_log.events()))
+        yield from self._last_events()
         if self._user_log is not None:
             of_workers = [report.users for report in self._reports.values() if report.users]
             users = msgspec.to_builtins(merge_reports([self._user_log.report(), *of_workers]))
             now_ns = time.monotonic_ns() - self._start_ns
             yield encode_event(Event(NEMESIS, "info", USERS, None, users, now_ns)) + b"\n"
+
+    def _last_events(self) -> Iterator[bytes]:
+        """Further lines for the history, between its operations and the report on its users."""
+        return iter(())
 
     def _phase(self, phases: list[str]) -> Any:
         if "failed" in phases or self._problem:

@@ -102,6 +102,8 @@ def problem_of(config: LoadConfig) -> str | None:
     if config.arrival.mode == "constantRate" and (rate is None or rate <= 0):
         return "arrival: constantRate needs operationsPerSecond above 0"
     of_service = config.speaks in SERVICE_PROTOCOLS or config.locustfile is not None
+    if not of_service and config.reconnect_every_ms is not msgspec.UNSET:
+        return f"reconnectEvery: only for a service, and this system speaks {config.speaks}; leave it out"
     return plan.problem_of(config.shape, config.stop) or (
         settings.problem_of(config) if of_service else dialects.problem_of(config)
     )

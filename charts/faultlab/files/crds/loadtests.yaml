@@ -524,6 +524,21 @@ spec:
                 x-kubernetes-validations:
                 - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+              reconnectEvery:
+                maxLength: 16
+                type: string
+                x-kubernetes-validations:
+                - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                  rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                description: 'For a service: the users replace a connection before it gets older than
+                  this, between two requests, as a stream of new users would. With 0s each request has
+                  its own. It applies to the default users, HttpUser and FastHttpUser, and not to other
+                  clients, such as gRPC''s or a WebSocket. By default, connections are kept.'
+              connectionProbe:
+                type: boolean
+                description: 'For a service, in a Scenario: five times a second, open a connection to
+                  the Service and close it, to see whether a new user could get in. On unless it is false.
+                  Turn it off for a server that bans hosts for that, as MySQL does.'
               retries:
                 default: true
                 description: Send a write whose outcome is unknown again, at other members too, for up
@@ -974,6 +989,16 @@ spec:
             LoadTest and apply it again; users and arrival can be changed while it runs'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.operationTimeout == oldSelf.spec.operationTimeout'
           message: 'spec.operationTimeout is fixed once the load has begun: write it as it was, or delete
+            the LoadTest and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.reconnectEvery) ==
+            has(oldSelf.spec.reconnectEvery) && (!has(self.spec.reconnectEvery) || self.spec.reconnectEvery
+            == oldSelf.spec.reconnectEvery))'
+          message: 'spec.reconnectEvery is fixed once the load has begun: write it as it was, or delete
+            the LoadTest and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.connectionProbe)
+            == has(oldSelf.spec.connectionProbe) && (!has(self.spec.connectionProbe) || self.spec.connectionProbe
+            == oldSelf.spec.connectionProbe))'
+          message: 'spec.connectionProbe is fixed once the load has begun: write it as it was, or delete
             the LoadTest and apply it again; users and arrival can be changed while it runs'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.retries == oldSelf.spec.retries'
           message: 'spec.retries is fixed once the load has begun: write it as it was, or delete the LoadTest

@@ -647,6 +647,21 @@ spec:
                     x-kubernetes-validations:
                     - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                       rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                  reconnectEvery:
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                      rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                    description: 'For a service: the users replace a connection before it gets older than
+                      this, between two requests, as a stream of new users would. With 0s each request
+                      has its own. It applies to the default users, HttpUser and FastHttpUser, and not
+                      to other clients, such as gRPC''s or a WebSocket. By default, connections are kept.'
+                  connectionProbe:
+                    type: boolean
+                    description: 'For a service, in a Scenario: five times a second, open a connection
+                      to the Service and close it, to see whether a new user could get in. On unless it
+                      is false. Turn it off for a server that bans hosts for that, as MySQL does.'
                   retries:
                     default: true
                     description: Send a write whose outcome is unknown again, at other members too, for
@@ -1271,6 +1286,8 @@ spec:
                       - p99
                       - availability
                       - recovered
+                      - readyEndpoints
+                      - restarts
                       - electionSafety
                       - logMatching
                       - memberInvariants
@@ -1378,9 +1395,9 @@ spec:
                       - message: 'write before, fault or after; or warmUp, settle or one fault: timeline.0'
                         rule: self.matches('^(before|fault|after|warmUp|settle|timeline[.][0-9]{1,2})$')
                       description: 'The period over which a figure (throughput, latencyMs, errorRate,
-                        followerLag, voters, bytesPerWrite, cpuMsPerWrite, p99, availability) is measured:
-                        before, fault (all of them), after; or warmUp, settle, or one fault such as timeline.0,
-                        until it heals or the next one begins.'
+                        followerLag, voters, bytesPerWrite, cpuMsPerWrite, p99, availability, readyEndpoints,
+                        restarts) is measured: before, fault (all of them), after; or warmUp, settle,
+                        or one fault such as timeline.0, until it heals or the next one begins.'
                     relativeTo:
                       maxLength: 16
                       type: string
@@ -1428,8 +1445,9 @@ spec:
                     rule: '!has(self.atMost) || (has(self.check) ? self.check in [''failover'', ''unavailability'',
                       ''recovered'', ''balanced'', ''keysMoved'', ''lossesHeardLate'', ''refused'', ''throughput'',
                       ''latencyMs'', ''errorRate'', ''followerLag'', ''voters'', ''bytesPerWrite'', ''cpuMsPerWrite'',
-                      ''p99'', ''availability''] : has(self.anomaly) && self.anomaly in [''errorRateTooHigh'',
-                      ''p99TooHigh'', ''throughputTooLow'', ''availabilityTooLow'', ''notRecovered''])'
+                      ''p99'', ''availability'', ''readyEndpoints'', ''restarts''] : has(self.anomaly)
+                      && self.anomaly in [''errorRateTooHigh'', ''p99TooHigh'', ''throughputTooLow'',
+                      ''availabilityTooLow'', ''notRecovered''])'
                   - message: 'atMost is a time here: write a duration that is not negative, such as 250ms,
                       10s, 1.5s or 1m30s'
                     rule: '!has(self.atMost) || !((has(self.check) ? self.check in [''failover'', ''unavailability'',
@@ -1453,9 +1471,9 @@ spec:
                       ? self.check in [''p99''] : has(self.anomaly) && self.anomaly in [''p99TooHigh''])
                       && !has(self.relativeTo))) || !(has(self.check) ? self.check in [''balanced'', ''keysMoved'',
                       ''lossesHeardLate'', ''refused'', ''throughput'', ''latencyMs'', ''errorRate'',
-                      ''followerLag'', ''voters'', ''bytesPerWrite'', ''cpuMsPerWrite'', ''p99'', ''availability'']
-                      : has(self.anomaly) && self.anomaly in [''errorRateTooHigh'', ''p99TooHigh'', ''throughputTooLow'',
-                      ''availabilityTooLow'']) || self.atMost.matches(''^[0-9]{1,6}([.][0-9]{1,6})?$'')'
+                      ''followerLag'', ''voters'', ''bytesPerWrite'', ''cpuMsPerWrite'', ''p99'', ''availability'',
+                      ''readyEndpoints'', ''restarts''] : has(self.anomaly) && self.anomaly in [''errorRateTooHigh'',
+                      ''p99TooHigh'', ''throughputTooLow'', ''availabilityTooLow'']) || self.atMost.matches(''^[0-9]{1,6}([.][0-9]{1,6})?$'')'
                   - message: 'this check needs a period and a bound: write for example {check: errorRate,
                       during: fault, atMost: "0.01"}'
                     rule: '!(has(self.check) ? self.check in [''throughput'', ''latencyMs'', ''errorRate'',
@@ -1469,14 +1487,22 @@ spec:
                       || self.anomaly != 'throughputTooLow' || has(self.atLeast)) && (!has(self.anomaly)
                       || self.anomaly != 'availabilityTooLow' || has(self.atLeast)) && (!has(self.anomaly)
                       || self.anomaly != 'notRecovered' || has(self.atMost))
+                  - message: 'this check takes a lower bound only: write for example {check: readyEndpoints,
+                      atLeast: "2"}'
+                    rule: '!(has(self.check) ? self.check in [''readyEndpoints''] : has(self.anomaly)
+                      && self.anomaly in []) || (has(self.atLeast) && !has(self.atMost) && !has(self.relativeTo))'
+                  - message: 'this check takes an upper bound only: write for example {check: restarts,
+                      atMost: "0"}'
+                    rule: '!(has(self.check) ? self.check in [''restarts''] : has(self.anomaly) && self.anomaly
+                      in []) || (has(self.atMost) && !has(self.atLeast) && !has(self.relativeTo))'
                   - message: 'during, relativeTo and atLeast belong to the checks throughput, latencyMs,
-                      errorRate, followerLag, voters, bytesPerWrite, cpuMsPerWrite, p99, availability:
-                      leave them out here'
+                      errorRate, followerLag, voters, bytesPerWrite, cpuMsPerWrite, p99, availability,
+                      readyEndpoints, restarts: leave them out here'
                     rule: '!(has(self.during) || has(self.relativeTo) || has(self.atLeast)) || (has(self.check)
                       ? self.check in [''throughput'', ''latencyMs'', ''errorRate'', ''followerLag'',
-                      ''voters'', ''bytesPerWrite'', ''cpuMsPerWrite'', ''p99'', ''availability''] : has(self.anomaly)
-                      && self.anomaly in [''errorRateTooHigh'', ''p99TooHigh'', ''throughputTooLow'',
-                      ''availabilityTooLow''])'
+                      ''voters'', ''bytesPerWrite'', ''cpuMsPerWrite'', ''p99'', ''availability'', ''readyEndpoints'',
+                      ''restarts''] : has(self.anomaly) && self.anomaly in [''errorRateTooHigh'', ''p99TooHigh'',
+                      ''throughputTooLow'', ''availabilityTooLow''])'
                   - message: 'endpoint belongs to the checks errorRate, p99, latencyMs, throughput, availability,
                       recovered: leave it out here'
                     rule: '!has(self.endpoint) || (has(self.check) ? self.check in [''errorRate'', ''p99'',
@@ -1724,6 +1750,8 @@ spec:
                         - p99
                         - availability
                         - recovered
+                        - readyEndpoints
+                        - restarts
                         - electionSafety
                         - logMatching
                         - memberInvariants

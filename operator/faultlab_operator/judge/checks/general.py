@@ -23,8 +23,9 @@ from faultlab_operator.judge.invariants import check_invariants, system_runs
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
-from faultlab_operator.judge.steady.catalog import STEADY
+from faultlab_operator.judge.steady.catalog import OF_PODS, STEADY
 from faultlab_operator.judge.steady.checks import SteadyState
+from faultlab_operator.judge.steady.pod_checks import check_pods
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.errors import SpecError
 from faultlab_operator.runs.scenario_spec import ExpectEntry
@@ -100,6 +101,10 @@ def _own_check(name: str, _entry: ExpectEntry, findings: Findings) -> CheckRecor
 def _figure(entry: ExpectEntry, findings: Findings) -> CheckRecord:
     steady_state = findings.steady_state
     return steady_state.check(entry) if steady_state.handles(entry) else findings.figures.check(entry)
+
+
+def _of_pods(entry: ExpectEntry, findings: Findings) -> CheckRecord:
+    return check_pods(entry, findings.measured.record, findings.steady_state.timeline)
 
 
 def _leader_changed(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
@@ -253,6 +258,7 @@ _DECLARED: Final = (
     ),
     *own_checks().values(),
     *(check.decided(Expected(_figure)) for check in (*FIGURES.values(), *STEADY.values())),
+    *(check.decided(Expected(_of_pods)) for check in OF_PODS.values()),
 )
 CHECKS: Final[Mapping[str, Check[Expected]]] = {check.name: check for check in _DECLARED}
 """The checks that run if a scenario expects them, by name."""

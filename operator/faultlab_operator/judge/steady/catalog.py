@@ -9,6 +9,8 @@ from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.checks import Check
 
 RECOVERED: Final = "recovered"
+READY_ENDPOINTS: Final = "readyEndpoints"
+RESTARTS: Final = "restarts"
 PERIODS: Final = ("before", "fault", "after")
 FEWEST: Final = 20
 """No share and no baseline rests on fewer requests."""
@@ -19,7 +21,7 @@ HOLD_S: Final = 5.0
 
 
 class Bounded(NamedTuple):
-    """Decides a check by bounds on the requests of a period."""
+    """Decides a check by bounds on a figure of a period."""
 
     healthy: str = "atMost"
     """The bound that a healthy service keeps, and that the check's anomaly violates."""
@@ -84,6 +86,29 @@ _DECLARED: Final = (
 )
 STEADY: Final[Mapping[str, Check[Bounded]]] = {check.name: check for check in _DECLARED}
 BY_ANOMALY: Final = {check.anomaly: name for name, check in STEADY.items() if check.anomaly}
+
+_DECLARED_OF_PODS: Final = (
+    Check(
+        name=READY_ENDPOINTS,
+        question="Did the load's Service have enough ready endpoints at every moment?",
+        details="The bound is a number of pods. Those that a fault hits are not excused, so allow for them. "
+        "Without `during`, it holds for the whole run.",
+        held="the Service had enough ready endpoints",
+        violated="the Service had too few ready endpoints",
+        by=Bounded("atLeast"),
+    ),
+    Check(
+        name=RESTARTS,
+        question="How often did the system's containers crash, or get killed by a liveness probe?",
+        details="The bound is a number, for all pods together. Containers that a fault kills and pods that "
+        "it replaces do not count. Without `during`, it holds for the whole run.",
+        held="containers restarted no more often than allowed",
+        violated="containers restarted too often",
+        by=Bounded(),
+    ),
+)
+OF_PODS: Final[Mapping[str, Check[Bounded]]] = {check.name: check for check in _DECLARED_OF_PODS}
+"""The checks that rest on the Kubernetes API, and not on requests. Each takes its `healthy` bound only."""
 
 
 def check_of(entry: ExpectEntry) -> str:

@@ -67,6 +67,12 @@ class Timeline:
             raise Unmeasurable(f"the load did not run long enough {in_words(name)}")
         return period
 
+    def whole(self) -> Period:
+        """All of the load that is judged. Raises Unmeasurable."""
+        if not self.end_ns:
+            raise Unmeasurable("there is no complete history")
+        return Period((Window(self.start_ns, self.end_ns),), self.end_ns)
+
     def under(self, windows: Iterable[Window]) -> Period:
         """The time in which at least one of these faults was active and the load ran."""
         merged: list[Window] = []

@@ -15,9 +15,10 @@ from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.affinity import missed_by_affinity
 from faultlab_operator.judge.steady.bounds import Bounds, Finding
-from faultlab_operator.judge.steady.catalog import STEADY, check_of
+from faultlab_operator.judge.steady.catalog import RECOVERED, STEADY, check_of
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.steady.evidence import MAX_ROWS
+from faultlab_operator.judge.steady.new_connections import NewConnections
 from faultlab_operator.judge.steady.periods import Period, in_words
 from faultlab_operator.judge.steady.shutdowns import missed_shutdown
 from faultlab_operator.judge.steady.stalls import abandoned_endpoints, idle_users, is_deserted
@@ -28,6 +29,8 @@ from faultlab_operator.runs.scenario_spec import ExpectEntry
 
 NEVER_SERVED: Final = 3
 """An endpoint with so many failures and no success is broken; a single URL may just not exist."""
+REFUSED_AFTER: Final = 0.05
+"""The share of new connections that may fail once a service has recovered, beyond that before the fault."""
 
 
 class ServiceState(SteadyState):
@@ -59,6 +62,7 @@ class ServiceState(SteadyState):
     def doubts(self) -> list[Reason]:
         """Why the run cannot pass, whatever its checks say."""
         reasons = self.users.doubts()
+        reasons += self._new_users_refused()
         if not self._record.faults:
             return reasons
         reasons += missed_by_affinity(self._record)
@@ -75,6 +79,32 @@ class ServiceState(SteadyState):
             elif self.users.were_dismissed(self.timeline.end_ns):
                 reasons += self._abandoned(before)
         return reasons
+
+    @cached_property
+    def new_connections(self) -> NewConnections:
+        return NewConnections(self._run)
+
+    def _new_users_refused(self) -> list[Reason]:
+        """For each period, the first bound that the load kept and new connections broke."""
+        found: dict[str, Reason] = {}
+        for entry in self._record.scenario_spec.expect:
+            check, during = check_of(entry), entry.during or "after"
+            if check not in ("errorRate", "availability", RECOVERED) or during in found:
+                continue
+            with suppress(Unmeasurable):
+                tolerated = self._tolerated_refusals(entry)
+                outage = self.new_connections.hidden_outage(self.tally(during), tolerated)
+                if outage and super().check(entry).result == "pass":
+                    when = in_words(during) if self._record.faults else "under load"
+                    found[during] = doubts.NEW_USERS_REFUSED.about(when=when, outage=outage, check=check)
+        return list(found.values())
+
+    def _tolerated_refusals(self, entry: ExpectEntry) -> float:
+        """The share of new connections that may fail under this bound. Raises Unmeasurable."""
+        if check_of(entry) == RECOVERED:
+            return REFUSED_AFTER + self.new_connections.failed_share(self.tally("before").period.windows)
+        tolerated = self._of_endpoint(entry.endpoint or "")._bounds(entry).tolerated
+        return 1.0 if tolerated is None else tolerated
 
     def _abandoned(self, before: Tally) -> Iterator[Reason]:
         """A shape that takes users away may take all who ask for an endpoint, and its trouble with them."""

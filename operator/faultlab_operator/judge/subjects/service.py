@@ -2,11 +2,14 @@
 
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.lesson.figures import of_service
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import not_measurable
 from faultlab_operator.judge.steady.account import ServiceAccount
+from faultlab_operator.judge.steady.new_connections import connection_tables
 from faultlab_operator.judge.steady.service import ServiceState
 from faultlab_operator.judge.subjects.contract import Description
 from faultlab_operator.judge.validity import load_stood_still, warm_up_shortfalls
@@ -34,7 +37,10 @@ class Service:
         del sections  # A service's story is about its requests alone.
         measured = self._measured
         account = ServiceAccount(measured.record, self.steady_state, measured.run.events)
-        service = account.figures()
+        steady, has_faults = self.steady_state, bool(measured.record.faults)
+        connections = steady.new_connections.figures(steady.timeline, has_faults=has_faults)
+        service = replace(account.figures(), connections=connections)
+        tables = (*account.tables(), *connection_tables(connections, has_faults=has_faults))
         return Description(
-            account.story(), figures=tuple(of_service(service)), tables=account.tables(), service=service
+            account.story(), figures=tuple(of_service(service)), tables=tables, service=service
         )

@@ -4,7 +4,14 @@ from collections.abc import Iterator
 
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.declared import ANOMALIES, NUMBERS
-from faultlab_operator.judge.steady.catalog import PERIODS, RECOVERED, STEADY, check_of
+from faultlab_operator.judge.steady.catalog import (
+    OF_PODS,
+    PERIODS,
+    READY_ENDPOINTS,
+    RECOVERED,
+    STEADY,
+    check_of,
+)
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.resource import ScenarioSpec
 
@@ -14,12 +21,14 @@ def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[st
     expect, has_faults = [each.entry() for each in spec.expectations], bool(spec.timeline or spec.nemesis)
     if spec.abort_when is not None and spec.load is None:
         yield "abortWhen watches a load, and this scenario has none: leave it out"
+    if spec.load is not None and spec.load.reconnect_every is not None and not of_requests:
+        yield "load.reconnectEvery is for the users of a service, and this load is a store's: leave it out"
     if spec.expect is None and not of_requests:
         yield "expect may be left out only for a service: write for example expect: [{check: linearizable}]"
     for index, entry in enumerate(expect):
         if error := _entry_error(entry, of_requests=of_requests, has_faults=has_faults):
             yield f"expect[{index}]: {error}"
-    if of_requests and not any(check_of(entry) in STEADY for entry in expect):
+    if of_requests and not any(check_of(entry) in (*STEADY, *OF_PODS) for entry in expect):
         yield f"expect: nothing is expected of the service: write at least one of {', '.join(STEADY)}"
 
 
@@ -27,7 +36,9 @@ def _entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool) -> 
     """Returns the first mistake in one expectation; empty if it has none."""
     name = ANOMALIES.get(str(entry.anomaly)) or check_of(entry)
     periods = set(entry.periods)
-    if name not in STEADY:
+    if name == READY_ENDPOINTS and not of_requests:
+        return f"{name} is about the Service of a system that speaks http or tcp, and this is a store"
+    if name not in STEADY and name not in OF_PODS:
         if of_requests and (name in CHECKS or name in NUMBERS):
             return (
                 f"{name} is about a store, and this load sends requests to a service: "

@@ -138,6 +138,10 @@ rules:
   - apiGroups: [""]
     resources: [services]
     verbs: [list]
+  # A run records the ready endpoints of its load's Service.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list]
   # The key by which a system's members prove themselves to each other, and the operator to them. RBAC cannot
   # say which Secrets; whoever may create pods may have them shown by one anyway.
   # Also a load's copy of the Secrets that have opted in by the label faultlab.dev/load.

@@ -12,6 +12,7 @@ from gevent import getcurrent
 from locust import events
 from locust.argument_parser import get_parser
 from locust.env import Environment
+from locust.runners import WorkerRunner
 from locust.util.load_locustfile import is_shape_class, is_user_class
 
 from faultlab.contract.load import LoadConfig, LoadStatus
@@ -25,10 +26,12 @@ from faultlab.load.service import (
     own_file,
     own_settings,
     pytest_style,
+    reconnecting,
     savings,
     secret_arguments,
     tls,
 )
+from faultlab.load.service.connection_probe import ConnectionProbe
 from faultlab.load.service.ending import Ending
 from faultlab.load.service.errors import Source, Unusable
 from faultlab.load.service.masking import SECRETS, mask_pages
@@ -47,6 +50,7 @@ SOURCE = (
 LOG = UserLog(SOURCE, lambda: time.monotonic_ns() - START_NS)
 ENDING = Ending(LOG)
 WANTED = WantedClasses()
+PROBE = ConnectionProbe(CONFIG, START_NS)
 
 
 def _new_worker(number: int) -> ServiceWorker:
@@ -78,6 +82,13 @@ class _Coordinator(Coordinator[ServiceWorker]):
         LOG.needed_users = WANTED.needed_users()
         return super().history()
 
+    def _last_events(self) -> Iterator[bytes]:
+        return PROBE.history()
+
+    def _drain(self) -> None:
+        PROBE.stop()
+        super()._drain()
+
     def _phase(self, phases: list[str]) -> Any:
         phase = super()._phase(phases)
         return "finishing" if phase == "finished" and not ENDING.is_over else phase
@@ -97,6 +108,10 @@ def _on_init(environment: Environment, **_: Any) -> None:
     if coordinator.worker is not None:
         hooks.install(coordinator.worker, environment)
         savings.apply()
+        if CONFIG.reconnect_every_ms is not msgspec.UNSET:
+            reconnecting.install(CONFIG.reconnect_every_ms, CONFIG.workers)
+    if not isinstance(environment.runner, WorkerRunner):
+        PROBE.start()
     # Without a page Locust ends the process by itself, with the file's listeners and its exit code.
     if CONFIG.locustfile is not None and not environment.parsed_options.headless:
         ENDING.attach(environment)

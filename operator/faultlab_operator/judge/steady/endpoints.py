@@ -1,0 +1,62 @@
+"""Places the ready endpoints of the load's Service on the history's clock. Pure."""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import NamedTuple
+
+from faultlab_operator.common.times import wall_ns
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.runs.record import RunRecord
+
+
+class Level(NamedTuple):
+    """A time in which the endpoints stayed the same."""
+
+    window: Window
+    ready: int
+    draining: int
+
+
+class Endpoints:
+    """Runs of earlier releases and simulated ones have no record, and then nothing is known."""
+
+    def __init__(self, record: RunRecord) -> None:
+        self.service = record.endpoints.service if record.endpoints else ""
+        self.levels: list[Level] = []
+        """In order. Where there is a gap, the endpoints are not known."""
+        self.departures: list[tuple[str, int]] = []
+        """Each pod that stopped being a ready endpoint, and when."""
+        if record.endpoints is not None and record.load_started_at is not None:
+            zero_ns = wall_ns(record.load_started_at)
+            for change, following in pairwise(record.endpoints.changes):
+                window = Window(change.time_ns - zero_ns, following.time_ns - zero_ns)
+                self.departures += [(pod, window.start_ns) for pod in change.left]
+                if change.ready is not None:
+                    self.levels.append(Level(window, change.ready, change.draining))
+        self._starts_ns = [level.window.start_ns for level in self.levels]
+
+    def within(self, windows: Sequence[Window]) -> Iterator[Level]:
+        """Yields the parts of the levels that lie in these windows."""
+        for window in windows:
+            first = max(0, bisect_right(self._starts_ns, window.start_ns) - 1)
+            for level in self.levels[first : bisect_right(self._starts_ns, window.end_ns)]:
+                start_ns = max(level.window.start_ns, window.start_ns)
+                if length_ns := level.window.overlap_ns(window):
+                    yield level._replace(window=Window(start_ns, start_ns + length_ns))
+
+    def fewest(self, windows: Sequence[Window]) -> int | None:
+        """The fewest that were ready in these windows; None if nothing is known of them."""
+        return min((level.ready for level in self.within(windows)), default=None)
+
+    def below_ns(self, count: float, windows: Sequence[Window]) -> int:
+        """For how long fewer than `count` were ready."""
+        return sum(level.window.length_ns for level in self.within(windows) if level.ready < count)
+
+    def closed_ns(self, windows: Sequence[Window]) -> int:
+        """For how long a new connection had no pod to go to."""
+        return sum(each.window.length_ns for each in self.within(windows) if not each.ready + each.draining)
+
+    def unknown_ns(self, windows: Sequence[Window]) -> int:
+        known_ns = sum(level.window.length_ns for level in self.within(windows))
+        return sum(window.length_ns for window in windows) - known_ns

@@ -1,0 +1,119 @@
+"""Decides `readyEndpoints` and `restarts`, which rest on the Kubernetes API and not on requests. Pure."""
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+from faultlab.contract.lesson import Damage
+from faultlab.contract.run import CheckRecord
+from faultlab_operator.common.formatting import counted, duration, names, times
+from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.figures.catalog import Unmeasurable
+from faultlab_operator.judge.steady.catalog import READY_ENDPOINTS, RESTARTS
+from faultlab_operator.judge.steady.endpoints import Endpoints
+from faultlab_operator.judge.steady.periods import Timeline, in_words
+from faultlab_operator.judge.windows import history_ns
+from faultlab_operator.runs.pod_records import Restart
+from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.runs.scenario_spec import ExpectEntry
+from faultlab_operator.systems.damage import onsets
+
+UNSEEN_NS: Final = 3 * NS_PER_S
+"""How much of a period may go unrecorded. The last reading always comes a little before its end."""
+MOST_NAMED: Final = 3
+_UNHEALTHY: Final = "the bound was not met before the fault either"
+
+
+def check_pods(entry: ExpectEntry, record: RunRecord, timeline: Timeline) -> CheckRecord:
+    """Checks the entry over its period, or else over the whole run."""
+    name, when = str(entry.check), in_words(entry.during) if entry.during else "under load"
+    try:
+        windows = timeline.period(entry.during).windows if entry.during else timeline.whole().windows
+        found = _DECIDERS[name](entry, record, windows, when)
+        if found.result == "fail" and record.faults and entry.during not in ("before", "warmUp"):
+            # A fault is not to blame for a bound that the system did not keep without it.
+            before = [Window(timeline.start_ns, timeline.onset_ns)]
+            earlier = _DECIDERS[name](entry, record, before, in_words("before"))
+            if earlier.result == "fail":
+                return CheckRecord(name, "unknown", 0, 0.0, f"{_UNHEALTHY}: {earlier.message}")
+    except Unmeasurable as error:
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {error}")
+    if found.result == "pass" and record.aborted:
+        return CheckRecord(name, "unknown", 0, 0.0, f"the run was aborted; until then {found.message}")
+    return found
+
+
+def _ready_endpoints(
+    entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], when: str
+) -> CheckRecord:
+    endpoints, least = Endpoints(record), float(entry.at_least or 0)
+    fewest, expected = endpoints.fewest(windows), f"at least {entry.at_least} expected"
+    subject = f"the Service {endpoints.service} had"
+    if fewest is not None and fewest < least:
+        count = f"only {counted(fewest, 'ready endpoint')}" if fewest else "no ready endpoint"
+        clause = f"{subject} {count} for {duration(endpoints.below_ns(fewest + 1, windows))} {when}"
+        drops_ns = [level.window.start_ns for level in endpoints.within(windows) if level.ready < least]
+        damage = Damage(least - fewest, "count", clause, onsets(drops_ns[:1]))
+        return CheckRecord(READY_ENDPOINTS, "fail", 0, 0.0, f"{clause}; {expected}", damage=damage)
+    unknown_ns = endpoints.unknown_ns(windows)
+    if fewest is None or unknown_ns > UNSEEN_NS:
+        why = f": {record.endpoints.error}" if record.endpoints and record.endpoints.error else ""
+        message = f"the Service's endpoints were not recorded for {duration(unknown_ns)} {when}{why}"
+        return CheckRecord(READY_ENDPOINTS, "unknown", 0, 0.0, message)
+    clause = f"{subject} at least {counted(fewest, 'ready endpoint')} {when}"
+    return CheckRecord(READY_ENDPOINTS, "pass", 0, 0.0, f"{clause}; {expected}", held=clause)
+
+
+def _restarts(entry: ExpectEntry, record: RunRecord, windows: Sequence[Window], when: str) -> CheckRecord:
+    if record.restarts is None or record.load_started_at is None:
+        return CheckRecord(RESTARTS, "unknown", 0, 0.0, "the containers' restarts were not recorded")
+    zero_ns, expected = wall_ns(record.load_started_at), f"at most {entry.at_most} expected"
+    found = [
+        each
+        for each in record.restarts.restarts
+        if any(window.holds(each.time_ns - zero_ns) for window in windows)
+        and not _was_kept_down(each, each.time_ns - zero_ns, record)
+    ]
+    clause = f"containers restarted {times(len(found))} {when}" if found else f"no container restarted {when}"
+    message = f"{clause}{_describe(found)}; {expected}"
+    if len(found) > float(entry.at_most or 0):
+        damage = Damage(len(found), "count", clause, onsets(each.time_ns - zero_ns for each in found))
+        return CheckRecord(RESTARTS, "fail", 0, 0.0, message, damage=damage)
+    if (unseen_ns := record.restarts.since_ns - zero_ns - windows[0].start_ns) > UNSEEN_NS:
+        message = f"restarts were not recorded for the first {duration(unseen_ns)} {when}"
+        return CheckRecord(RESTARTS, "unknown", 0, 0.0, message)
+    return CheckRecord(RESTARTS, "pass", 0, 0.0, message, held=clause)
+
+
+def _was_kept_down(restart: Restart, time_ns: int, record: RunRecord) -> bool:
+    """A kill holds the next container paused until the heal, and its liveness probe may then kill it too."""
+    for fault in record.faults:
+        if fault.action != "kill" or not (fault.kept_down and fault.onset and fault.healed_at):
+            continue
+        is_target = restart.pod in (fault.pods or ())
+        is_same = fault.containers.get(restart.pod, restart.container) == restart.container
+        window = Window(history_ns(record, fault.onset), history_ns(record, fault.healed_at))
+        if is_target and is_same and window.holds(time_ns):
+            return True
+    return False
+
+
+def _describe(restarts: Sequence[Restart]) -> str:
+    """`: app of web-0 (exit code 137)`; empty without any."""
+    counts = Counter((each.pod, each.container) for each in restarts)
+    latest = {(each.pod, each.container): each for each in restarts}
+    named = []
+    for (pod, container), _ in counts.most_common(MOST_NAMED):
+        last = latest[pod, container]
+        how = "" if last.exit_code is None else f" (exit code {last.exit_code})"
+        named.append(f"{container} of {pod}{' (out of memory)' if last.reason == 'OOMKilled' else how}")
+    if len(counts) > MOST_NAMED:
+        named.append(f"{len(counts) - MOST_NAMED:,} more")
+    return f": {names(named)}" if named else ""
+
+
+_DECIDERS: Final[Mapping[str, Callable[[ExpectEntry, RunRecord, Sequence[Window], str], CheckRecord]]] = {
+    READY_ENDPOINTS: _ready_endpoints,
+    RESTARTS: _restarts,
+}

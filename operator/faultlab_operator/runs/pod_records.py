@@ -1,0 +1,47 @@
+"""What the Kubernetes API showed of a run's pods: its Service's endpoints, and containers that ended.
+
+Both are part of `run.json`. Times are wall times in nanoseconds.
+"""
+
+import msgspec
+
+
+class EndpointsChange(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """The endpoints from this moment until the next change."""
+
+    time_ns: int
+    ready: int | None
+    """None while they could not be read."""
+    draining: int = 0
+    """Terminating pods that still serve. kube-proxy falls back on them when none is ready."""
+    left: tuple[str, ...] = ()
+    """The pods that were ready until now."""
+
+
+class EndpointsRecord(msgspec.Struct, frozen=True, rename="camel"):
+    """The endpoints of the load's Service. The last change is to unknown: the recording ended there."""
+
+    service: str
+    changes: tuple[EndpointsChange, ...] = ()
+    error: str = ""
+    """Why the latest reading that failed did so."""
+
+
+class Restart(msgspec.Struct, frozen=True, rename="camel"):
+    """A container that ended in a pod that stayed, so that the kubelet starts it again."""
+
+    time_ns: int
+    """When that was first seen."""
+    pod: str
+    container: str
+    exit_code: int | None = None
+    reason: str = ""
+    """As Kubernetes gives it, such as OOMKilled."""
+
+
+class RestartsRecord(msgspec.Struct, frozen=True, rename="camel"):
+    """The restarts of the members' containers, without those that a fault killed."""
+
+    since_ns: int
+    """When the recording began."""
+    restarts: tuple[Restart, ...] = ()

@@ -1,0 +1,65 @@
+"""Records the containers that end during a run, from their pods' statuses. Pure.
+
+A container counts when it ends, not when it starts again: the kubelet's back-off may outlast the run.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Final
+
+from faultlab_operator.common.containers import container_names, container_status
+from faultlab_operator.runs.pod_records import Restart, RestartsRecord
+
+MOST_RESTARTS: Final = 10_000
+"""Later ones are dropped."""
+
+Object = Mapping[str, Any]
+
+
+class RestartLog:
+    """Knows containers by their ids, since a restart count says neither which one ended, nor who ended it."""
+
+    def __init__(self) -> None:
+        self._since_ns: int | None = None
+        self._ended: dict[str, Restart] = {}
+        self._excused: set[str] = set()
+        """Those that had ended before the first reading, and those that a fault killed."""
+        self._running: dict[tuple[str, str], str] = {}
+        """By the pod's uid and the container's name."""
+
+    def add(self, time_ns: int, pods: Iterable[Object], killed: Iterable[str]) -> None:
+        """`time_ns` is the wall time. `killed` has the containers that the faults are ending on purpose."""
+        self._excused.update(killed)
+        for pod in pods:
+            if pod["metadata"].get("deletionTimestamp"):
+                continue
+            pod_name = pod["metadata"]["name"]
+            for name in container_names(pod):
+                for container_id, how in self._ends(pod, name):
+                    if self._since_ns is None:
+                        self._excused.add(container_id)
+                    elif container_id not in self._ended and len(self._ended) < MOST_RESTARTS:
+                        code, reason = how.get("exitCode"), how.get("reason") or ""
+                        self._ended[container_id] = Restart(time_ns, pod_name, name, code, reason)
+        if self._since_ns is None:
+            self._since_ns = time_ns
+
+    def record(self) -> RestartsRecord | None:
+        """None before the first reading."""
+        if self._since_ns is None:
+            return None
+        restarts = (each for container_id, each in self._ended.items() if container_id not in self._excused)
+        return RestartsRecord(self._since_ns, tuple(restarts))
+
+    def _ends(self, pod: Object, name: str) -> Iterator[tuple[str, Object]]:
+        """Yields the ids of the container's instances that are known to have ended, each with its status."""
+        status, key = container_status(pod, name), (pod["metadata"].get("uid", ""), name)
+        for field in ("lastState", "state"):
+            ended = (status.get(field) or {}).get("terminated") or {}
+            if ended.get("containerID"):
+                yield ended["containerID"], ended
+        if "running" in (status.get("state") or {}) and status.get("containerID"):
+            current: str = status["containerID"]
+            # A node that was restarted no longer knows how the one before it ended.
+            if (earlier := self._running.get(key, current)) != current:
+                yield earlier, {}
+            self._running[key] = current

@@ -1,0 +1,125 @@
+"""The real load process makes new connections: those of its probe, and those of users who reconnect."""
+
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from faultlab.contract.connections import CONNECTIONS, ConnectionsReport
+from faultlab.contract.probe_ports import PROBE_PORTS
+from faultlab.history.events import Event
+from faultlab.load.service.reconnecting import Lifetimes
+
+from tests.unit.workloads.load.program import fetch, running, wait_until
+from tests.unit.workloads.load.service.fake_service import Service, serving
+from tests.unit.workloads.load.service.test_own_locustfile import _at_least, _config, _requests
+
+VISITOR = """
+    from locust import {base}, constant, task
+
+    class Visitor({base}):
+        wait_time = constant(0.01)
+
+        def on_start(self):
+            self.client.get("/login")
+
+        @task
+        def look(self):
+            self.client.get("/")
+"""
+
+BLOCKS = """
+    from pathlib import Path
+
+    from gevent.monkey import get_original
+    from locust import HttpUser, constant, task
+
+    class Visitor(HttpUser):
+        wait_time = constant(0.01)
+
+        @task
+        def look(self):
+            self.client.get("/")
+            while not Path("{go_on}").exists():
+                get_original("time", "sleep")(0.01)
+"""
+
+
+def source_ports(service: Service) -> list[int]:
+    """Grows with each connection that the service accepts."""
+    ports: list[int] = []
+    service.verify_request = lambda _, address: ports.append(address[1]) or True
+    return ports
+
+
+def reports_of(base: str) -> list[ConnectionsReport]:
+    events = msgspec.json.Decoder(Event).decode_lines(fetch(f"{base}/faultlab/history"))
+    return [msgspec.convert(each.value, ConnectionsReport) for each in events if each.f == CONNECTIONS]
+
+
+@pytest.mark.slow
+def test_the_probe_goes_on_while_the_load_is_blocked_and_makes_no_request(tmp_path: Path, unused_tcp_port):
+    go_on, probed = tmp_path / "go-on", []
+
+    def accept(_, address) -> bool:
+        if service.paths and address[1] in PROBE_PORTS:
+            probed.append(address[1])
+            if len(probed) == 5:
+                go_on.touch()
+        return True
+
+    with serving() as service:
+        service.verify_request = accept
+        config = _config(tmp_path, service.server_port, BLOCKS.format(go_on=go_on), users=1, heldBack=True)
+        with running(config, unused_tcp_port) as base:
+            wait_until(base, _at_least(3))
+            requests, [report] = _requests(base), reports_of(base)
+    assert set(requests) == {"GET /"}
+    assert {each.outcome for each in report.attempts} == {"opened"}
+    assert sum(each.count for each in report.attempts) >= 5
+    assert report.load_connects
+
+
+@pytest.mark.slow
+def test_by_default_users_keep_their_connections_and_the_probe_can_be_off(tmp_path: Path, unused_tcp_port):
+    with serving() as service:
+        ports = source_ports(service)
+        config = _config(tmp_path, service.server_port, None, heldBack=True, connectionProbe=False)
+        with running(config, unused_tcp_port) as base:
+            wait_until(base, _at_least(100))
+            _requests(base)
+            assert not reports_of(base)
+    assert len(ports) == 4
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("base_class", ["HttpUser", "FastHttpUser", None])
+def test_users_reconnect_without_an_error_and_keep_their_cookies(tmp_path: Path, unused_tcp_port, base_class):
+    with serving() as service:
+        ports, code = source_ports(service), base_class and VISITOR.format(base=base_class)
+        config = _config(tmp_path, service.server_port, code, reconnectEveryMs=30)
+        with running(config, unused_tcp_port) as base:
+            wait_until(base, lambda _: len(ports) >= 20)
+            requests = _requests(base)
+    assert {each.outcome for each in requests["GET /"]} == {"ok"}
+    assert service.cookies["/"] == (base_class and "session=1")
+
+
+class Connection:
+    pass
+
+
+def test_a_connection_lives_between_half_of_its_time_and_all_of_it():
+    now, connections = 0.0, [Connection() for _ in range(200)]
+    lifetimes, closing = Lifetimes(10, 1000, lambda: now), {}
+    for now in (0.0, 4.9, 7.5, 10.0):
+        closing[now] = sum(map(lifetimes.must_close, connections))
+    assert closing[0.0] == closing[4.9] == 0 < closing[7.5] < closing[10.0] == 200
+
+
+def test_only_so_many_are_replaced_each_second():
+    now, connections = 0.0, [Connection() for _ in range(10)]
+    lifetimes, closing = Lifetimes(0, 3, lambda: now), {}
+    for now in (0.0, 0.1, 0.9, 1.0):
+        closing[now] = sum(map(lifetimes.must_close, connections))
+    assert list(closing.values()) == [0, 3, 0, 3]

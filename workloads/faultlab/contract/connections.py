@@ -1,0 +1,41 @@
+"""Whether new connections to a load's Service succeeded, as a probe in the load's pod found.
+
+The history of a scenario's load has a `ConnectionsReport` near its end, as the value of an `info` of the
+process `nemesis` whose `f` is `CONNECTIONS`. Times are on the history's clock.
+"""
+
+from collections.abc import Iterator
+from typing import Final, Literal
+
+import msgspec
+
+CONNECTIONS: Final = "connections"
+PATIENCE_MS: Final = 10_000
+"""How long the probe waits for an answer."""
+MOST_ENTRIES: Final = 100_000
+"""Of each list in a report; later ones are dropped. Even at worst, that takes five hours."""
+
+Outcome = Literal["opened", "refused", "unanswered", "unresolved"]
+"""`unanswered`: until the probe gave up, or the load ended. `unresolved`: the name had no address."""
+
+
+class Attempts(msgspec.Struct, array_like=True):
+    """Consecutive, evenly spaced attempts that fared alike."""
+
+    first_ns: int
+    last_ns: int
+    count: int
+    outcome: Outcome
+    waited_ms: int
+    """How long each had certainly gone unanswered. It is a lower bound, so a busy machine cannot raise it."""
+
+    def times_ns(self) -> Iterator[int]:
+        """Yields when each began."""
+        for place in range(self.count):
+            yield self.first_ns + (self.last_ns - self.first_ns) * place // max(1, self.count - 1)
+
+
+class ConnectionsReport(msgspec.Struct, frozen=True, rename="camel"):
+    attempts: tuple[Attempts, ...] = ()
+    load_connects: tuple[tuple[int, int], ...] = ()
+    """For each second: the time, and how many connections the rest of the pod had tried to open by then."""

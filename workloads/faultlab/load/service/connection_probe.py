@@ -1,0 +1,84 @@
+"""Starts and stops the probe of new connections, and sums up its output for the history."""
+
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, cast
+
+import msgspec
+
+import faultlab
+from faultlab.contract.connections import CONNECTIONS, MOST_ENTRIES, Attempts, ConnectionsReport, Outcome
+from faultlab.contract.load import LoadConfig
+from faultlab.history.events import Event, encode_event
+from faultlab.history.operations import NEMESIS
+from faultlab.load.service import probe_process
+
+STOP_TIMEOUT_S: Final = 2
+LONGEST_GAP_NS: Final = round(2 * probe_process.INTERVAL_S * 1e9)
+"""Attempts that are further apart are not joined: the probe was held up between them."""
+
+
+class ConnectionProbe:
+    """Belongs to the process that serves the history. Only a scenario's load probes: no other is judged."""
+
+    def __init__(self, config: LoadConfig, start_ns: int) -> None:
+        self._service, self._start_ns = config.members[0], start_ns
+        self._is_wanted = config.held_back and config.connection_probe is not False
+        self._output = Path(config.data_dir, "connections.log")
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def start(self) -> None:
+        if not self._is_wanted:
+            return
+        # -P and PYTHONPATH: the Locust file's own modules must not take the place of the standard library's.
+        command = [sys.executable, "-P", "-m", probe_process.__name__]
+        self._output.parent.mkdir(parents=True, exist_ok=True)
+        with self._output.open("wb") as output:
+            self._process = subprocess.Popen(
+                [*command, self._service.host, str(self._service.client_port)],
+                stdin=subprocess.PIPE,  # It closes also if this process is killed.
+                stdout=output,
+                env=os.environ | {"PYTHONPATH": str(Path(faultlab.__file__).parent.parent)},
+            )
+
+    def stop(self) -> None:
+        """Returns at once. Repeatable."""
+        if self._process is not None and self._process.stdin is not None:
+            self._process.stdin.close()
+
+    def history(self) -> Iterator[bytes]:
+        """Yields the line with what it has found so far, unless it is switched off."""
+        if self._process is None:
+            return
+        if self._process.stdin is not None and self._process.stdin.closed:
+            with suppress(subprocess.TimeoutExpired):  # It still reports the attempts that were open.
+                self._process.wait(STOP_TIMEOUT_S)
+        with self._output.open() as lines:
+            report = msgspec.to_builtins(summary(lines, self._start_ns))
+        now_ns = time.monotonic_ns() - self._start_ns
+        yield encode_event(Event(NEMESIS, "info", CONNECTIONS, None, report, now_ns)) + b"\n"
+
+
+def summary(lines: Iterable[str], start_ns: int) -> ConnectionsReport:
+    """Turns the probe's output into a report. `start_ns` is the history's 0 on the monotonic clock."""
+    attempts, load_connects = list[Attempts](), list[tuple[int, int]]()
+    # The probe may be in the middle of the last line. It prints an attempt when that ends.
+    rows = (line.split() for line in lines if line.endswith("\n"))
+    for time_ns, what, number in sorted((int(at) - start_ns, what, int(number)) for at, what, number in rows):
+        last = attempts[-1] if attempts else None
+        if what == probe_process.LOAD_CONNECTS:
+            load_connects.append((time_ns, number))
+        elif (
+            last is not None
+            and (last.outcome, last.waited_ms) == (what, number)
+            and time_ns - last.last_ns <= LONGEST_GAP_NS
+        ):
+            last.last_ns, last.count = time_ns, last.count + 1
+        else:
+            attempts.append(Attempts(time_ns, time_ns, 1, cast(Outcome, what), number))
+    return ConnectionsReport(tuple(attempts[:MOST_ENTRIES]), tuple(load_connects[:MOST_ENTRIES]))

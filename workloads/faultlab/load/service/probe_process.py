@@ -1,0 +1,172 @@
+"""The connection probe: `python -m ... HOST PORT` connects five times a second, until its input closes.
+
+It sends nothing, and closes each connection at once. For each attempt it prints the monotonic time in ns, an
+`Outcome`, and the milliseconds that it waited. Once a second it prints the time, `LOAD_CONNECTS` and a count.
+
+It is a process of its own, so that a Locust file which blocks gevent cannot hold it up. Every outcome is the
+kernel's: a probe that gets no CPU makes fewer attempts, and none of them fails for that reason.
+"""
+
+import errno
+import itertools
+import os
+import resource
+import select
+import socket
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import Any, Final
+
+from faultlab.contract.connections import PATIENCE_MS, Outcome
+from faultlab.contract.probe_ports import PROBE_PORTS
+
+INTERVAL_S: Final = 0.2
+"""A port's turn then comes every 200 s. That outlasts TIME_WAIT, and the 120 s for which conntrack would send
+a connection from the same port to the same pod again, even to one that is gone."""
+STEP_MS: Final = 250
+"""The resolution of the time that an attempt has waited."""
+MOST_AT_ONCE: Final = 64
+LOAD_CONNECTS: Final = "connects"
+TCP_COUNTERS: Final = Path("/proc/net/snmp")
+
+_PORT_IS_BUSY: Final = (errno.EADDRINUSE, errno.EADDRNOTAVAIL)
+_OWN_TROUBLE: Final = (*_PORT_IS_BUSY, errno.ENOBUFS, errno.ENOMEM, errno.EAGAIN)
+_ACCEPTED: Final = (0, errno.ECONNRESET, errno.EPIPE)
+"""A server may hang up before the probe looks. A reset in place of the handshake would be ECONNREFUSED."""
+_PORTS_TO_TRY: Final = 20
+
+Address = tuple[socket.AddressFamily, Any]
+
+
+def addresses_of(host: str, port: int) -> list[Address]:
+    """Empty if the name has none, like that of a headless Service without ready pods."""
+    for _ in range(2):  # One lookup may fail because /etc/hosts is being rewritten, or a datagram was lost.
+        with suppress(socket.gaierror):
+            return [(each[0], each[4]) for each in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)]
+    return []
+
+
+class Probe:
+    """Makes attempts, several at a time if answers are slow."""
+
+    def __init__(self, resolve: Callable[[], Sequence[Address]], ports: Sequence[int] = PROBE_PORTS) -> None:
+        self.stopping = threading.Event()
+        self.connects = 0
+        """How many connections it has tried to open."""
+        self.lock = threading.Lock()
+        """Keeps `connects` in step with the kernel's own count."""
+        self._resolve = resolve
+        self._ports = itertools.cycle(ports)
+
+    def attempt(self) -> tuple[int, Outcome, int]:
+        """Returns when it began, how it ended, and how many ms it waited.
+
+        Raises OSError if the trouble is the pod's own, such as a lack of ports.
+        """
+        began_ns, addresses = time.monotonic_ns(), self._resolve()
+        if not addresses:
+            return began_ns, "unresolved", 0
+        # A slow lookup is not the service's doing.
+        began_ns = time.monotonic_ns()
+        with self.lock:
+            port = next(self._ports)
+        with ExitStack() as sockets:
+            # A headless Service is open if any address is. One is usually enough to show that.
+            pending = list(self._connect(addresses[:1], port, sockets))
+            others, waited_ms = addresses[1:], 0
+            while pending or others:
+                errors = _wait_for(pending)
+                if any(error in _ACCEPTED for error in errors.values()):
+                    return began_ns, "opened", waited_ms
+                pending = [each for each in pending if each not in errors]
+                if not errors and pending:
+                    waited_ms += STEP_MS
+                if pending and (waited_ms >= PATIENCE_MS or self.stopping.is_set()):
+                    return began_ns, "unanswered", waited_ms
+                pending += self._connect(others, port, sockets)
+                others = ()
+        return began_ns, "refused", waited_ms
+
+    def _connect(
+        self, addresses: Sequence[Address], port: int, sockets: ExitStack
+    ) -> Iterator[socket.socket]:
+        """Yields a connecting socket for each address that is not refused on the spot."""
+        for family, address in addresses:
+            for _ in range(_PORTS_TO_TRY):
+                connection = sockets.enter_context(socket.socket(family))
+                with self.lock:
+                    error = _begin(connection, port, address)
+                    self.connects += error in (0, errno.EINPROGRESS)
+                    if error not in _PORT_IS_BUSY:
+                        break
+                    port = next(self._ports)
+            if error in _OWN_TROUBLE:
+                raise OSError(error, os.strerror(error))
+            if error in (0, errno.EINPROGRESS):
+                yield connection
+
+
+def _begin(connection: socket.socket, port: int, address: Any) -> int:
+    """Starts to connect from this port, and returns the error number."""
+    connection.setblocking(False)
+    # All addresses of one attempt share a port.
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    try:
+        connection.bind(("", port))
+    except OSError:
+        return errno.EADDRINUSE
+    return connection.connect_ex(address)
+
+
+def _wait_for(pending: Sequence[socket.socket]) -> dict[socket.socket, int]:
+    """Waits for up to a step, and returns the error numbers of the sockets that have their answer."""
+    poller, by_number = select.poll(), {each.fileno(): each for each in pending}
+    for each in pending:
+        poller.register(each, select.POLLOUT)
+    answered = [by_number[number] for number, _ in poller.poll(STEP_MS if pending else 0)]
+    return {each: each.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for each in answered}
+
+
+def _print(*fields: object) -> None:
+    """One write for each line, so that those of several threads do not mix."""
+    os.write(sys.stdout.fileno(), (" ".join(map(str, fields)) + "\n").encode())
+
+
+def _print_attempt(probe: Probe) -> None:
+    with suppress(OSError):  # Such an attempt says nothing about the service.
+        _print(*probe.attempt())
+
+
+def _print_load_connects(probe: Probe) -> None:
+    with probe.lock, suppress(OSError, ValueError):
+        lines = TCP_COUNTERS.read_text().splitlines()
+        names, values = (line.split() for line in lines if line.startswith("Tcp:"))
+        _print(time.monotonic_ns(), LOAD_CONNECTS, int(values[names.index("ActiveOpens")]) - probe.connects)
+
+
+def main(host: str, port: int) -> None:
+    # A headless Service whose pods are all silent takes a socket for each pod and attempt.
+    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    probe, threads = Probe(lambda: addresses_of(host, port)), list[threading.Thread]()
+    for turn in itertools.count():
+        threads = [each for each in threads if each.is_alive()]
+        if len(threads) < MOST_AT_ONCE:
+            threads.append(threading.Thread(target=_print_attempt, args=(probe,), daemon=True))
+            threads[-1].start()
+        if turn % round(1 / INTERVAL_S) == 0:
+            _print_load_connects(probe)
+        if select.select([sys.stdin], [], [], INTERVAL_S)[0]:
+            break
+    probe.stopping.set()
+    give_up = time.monotonic() + 2 * STEP_MS / 1000  # A lookup cannot be interrupted.
+    for thread in threads:
+        thread.join(max(0.0, give_up - time.monotonic()))
+
+
+if __name__ == "__main__":
+    main(sys.argv[1], int(sys.argv[2]))

@@ -1,0 +1,71 @@
+"""Makes Locust's HTTP clients replace their connections regularly, as a stream of new users would.
+
+A connection is closed when its pool is about to hand it out again. So no request is interrupted, and sessions
+keep their cookies. HttpUser has urllib3's pools, and FastHttpUser has geventhttpclient's.
+"""
+
+import random
+import time
+from collections.abc import Callable
+from functools import wraps
+from typing import Any, Final
+from weakref import WeakKeyDictionary
+
+MOST_PER_SECOND: Final = 200
+"""For the whole load. A closed connection keeps its port for a minute, and Linux has 28,000 of them."""
+
+
+class Lifetimes:
+    """Decides which connections are old enough to be replaced."""
+
+    def __init__(
+        self, longest_s: float, most_per_second: int, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._longest_s, self._most_per_second, self._clock = longest_s, most_per_second, clock
+        self._ends: WeakKeyDictionary[Any, float] = WeakKeyDictionary()
+        self._chance = random.Random()  # The shared generator is seeded, and draws the users' tasks.
+        self._second, self._replaced = 0, 0
+
+    def begin(self, connection: Any) -> None:
+        """Lifetimes vary, so that users who began together do not all reconnect together."""
+        self._ends[connection] = self._clock() + self._longest_s * self._chance.uniform(0.5, 1)
+
+    def must_close(self, connection: Any) -> bool:
+        """A connection that is not known yet is new, and begins its life."""
+        if connection not in self._ends:
+            self.begin(connection)
+            return False
+        now = self._clock()
+        if int(now) != self._second:
+            self._second, self._replaced = int(now), 0
+        if now < self._ends[connection] or self._replaced >= self._most_per_second:
+            return False
+        self._replaced += 1
+        return True
+
+
+def install(every_ms: int, workers: int) -> None:
+    """Applies to all connections that this process makes through either library from now on."""
+    # Imported late: Locust has to patch `ssl` first.
+    from geventhttpclient.connectionpool import ConnectionPool
+    from urllib3 import HTTPConnectionPool
+
+    lifetimes = Lifetimes(every_ms / 1000, MOST_PER_SECOND // workers)
+    plain_get, fast_get = HTTPConnectionPool._get_conn, ConnectionPool.get_socket
+
+    @wraps(plain_get)
+    def get_connection(pool: Any, *arguments: Any, **options: Any) -> Any:
+        connection = plain_get(pool, *arguments, **options)
+        if connection.is_closed or lifetimes.must_close(connection):
+            connection.close()  # It opens again with its next request.
+            lifetimes.begin(connection)
+        return connection
+
+    @wraps(fast_get)
+    def get_socket(pool: Any) -> Any:
+        while lifetimes.must_close(connection := fast_get(pool)):
+            pool.release_socket(connection)
+        return connection
+
+    HTTPConnectionPool._get_conn = get_connection  # type: ignore[method-assign,assignment]
+    ConnectionPool.get_socket = get_socket  # type: ignore[method-assign,assignment]
