@@ -45,6 +45,7 @@
     - compose.md
     - load.md
     - steady-state.md
+    - traffic.md
     - command-line.md
     - page.md
     - CI:

@@ -10,7 +10,7 @@ from tests.e2e.lab import NEEDS_A_CORE, Lab
 from tests.e2e.weaknesses.manifests import FOLDER, PYTHON, Document, container, fault, of_service, workload
 from tests.e2e.weaknesses.table import FEW_ERRORS
 
-pytestmark = [pytest.mark.e2e, pytest.mark.extended, pytest.mark.kind, pytest.mark.timeout(300), NEEDS_A_CORE]
+pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(300), NEEDS_A_CORE]
 
 WITH_WORK = ("rare", "statsd", "worker")
 WITH_CHATTER = ("pinged", "killed", "scraped", "watched", "poller")

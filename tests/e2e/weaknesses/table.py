@@ -161,3 +161,25 @@ def no_fsync(weak: bool) -> Document:
     unsynced = fault("DiskFault", duration="10s", target=CACHE, action={"loseUnsynced": True}, path="/data")
     kill = fault("ProcessFault", "4s", "7s", target=CACHE, action="kill", restartAfter="500ms")
     return of_store(systems, APPENDS, unsynced, kill)
+
+
+def freeze_one_of_two(weak: bool, app: str) -> list[Document]:
+    """The weak test freezes each pod in turn, so that one fault misses the load's only connection."""
+    targets = [{"members": [f"{app}-0"]}, {"members": [f"{app}-1"]}]
+    return [
+        fault("ProcessFault", f"{1 + 3 * index}s", "2s", target=target, action="pause")
+        for index, target in enumerate(targets if weak else [{"labels": {"app": app}, "mode": "busiest"}])
+    ]
+
+
+@row(r"met no work: web-\d carried no traffic.* went to web-\d \(100%\)", "Inconclusive")
+def shared_connection(weak: bool) -> Document:
+    timeline = freeze_one_of_two(weak, "web")
+    systems = app("web", kind="StatefulSet", replicas=2)
+    return {**of_service(systems, "one_connection", "/", timeline[0], RECOVERS), "timeline": timeline}
+
+
+@row("met no work: stock-.* carried no traffic.* Send requests that need the target", "Inconclusive")
+def backend_that_no_request_needs(weak: bool) -> Document:
+    systems = [*app("web"), *app("stock", probe="httpGet")]
+    return of_service(systems, "plain", "/" if weak else "/items", PAUSE_STOCK, FEW_ERRORS)

@@ -1,0 +1,43 @@
+"""How TCP segments become messages."""
+
+import socket
+import struct
+
+from faultlab_chaos.contract.metering import MAX_SIZES, OTHER_SIZE
+from faultlab_chaos.metering.messages import MAX_CONNECTIONS, MessageCounter
+from faultlab_chaos.metering.tap import Packet
+
+
+def segment(time_s, sequence, size, port=40_000):
+    """From a client to the pod's port 80."""
+    ip = struct.pack("!B8xB2x4s4s", 0x45, socket.IPPROTO_TCP, bytes([10, 0, 0, 2]), bytes([10, 0, 0, 1]))
+    return Packet(time_s, False, 40 + size, ip + struct.pack("!HHI4xBB6x", port, 80, sequence, 5 << 4, 0x18))
+
+
+def sizes(counter, packets, now_s=100):
+    flows = counter.count(packets, now_s)
+    return {size: count for each in flows.values() for (_, size), count in each.items()}
+
+
+def test_segments_sent_in_one_go_are_one_message_also_across_readings():
+    counter = MessageCounter(range(0))
+    assert sizes(counter, [segment(1, 0, 100)], now_s=1.01) == {}
+    assert sizes(counter, [segment(1.04, 100, 20), segment(2, 120, 5)]) == {120: 1, 5: 1}
+
+
+def test_retransmissions_are_not_counted_also_where_sequence_numbers_wrap():
+    last = 2**32 - 4
+    packets = [segment(1, last, 6), segment(2, last, 6), segment(3, 2, 6), segment(4, last, 12)]
+    assert sizes(MessageCounter(range(0)), packets) == {6: 2}
+
+
+def test_many_sizes_and_connections_lose_no_message():
+    count = 2 * MAX_CONNECTIONS
+    found = sizes(MessageCounter(range(0)), [segment(1, 0, 1 + n, 33_000 + n) for n in range(count)])
+    assert (len(found), found[OTHER_SIZE]) == (MAX_SIZES + 1, count - MAX_SIZES)
+
+
+def test_a_packet_that_was_cut_short_is_skipped():
+    whole = segment(1, 0, 9)
+    cut = [whole._replace(head=whole.head[:length]) for length in range(34)]
+    assert sizes(MessageCounter(range(0)), [*cut, whole]) == {9: 1}

@@ -1,0 +1,143 @@
+"""The agent's meters on real packets. Run by test_in_namespaces.py inside namespaces of its own."""
+
+import asyncio
+import socket
+from collections import Counter
+from collections.abc import AsyncIterator, Iterator
+from contextlib import ExitStack, contextmanager
+
+import aiohttp
+import pytest
+import pytest_asyncio
+
+from faultlab_chaos.contract import traffic
+from faultlab_chaos.contract.metering import CONNECT, SCRAPE, MeterReadings, ReadMeters
+from faultlab_chaos.contract.wire import PodRef
+from faultlab_chaos.metering.messages import ONE_GO_S
+from faultlab_chaos.metering.tap import FRAMES
+
+from tests.unit.chaos.network_lab import NetworkLab
+from tests.unit.chaos.pod_lab import Node, until
+
+PORT, PROBE_PORT = 8080, 61_000
+
+
+@pytest.fixture(scope="module")
+def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    node = Node(tmp_path_factory.mktemp("node"))
+    try:
+        node.add_pods(2)
+        yield node
+    finally:
+        node.end()
+
+
+class Meter:
+    """Of the first pod."""
+
+    def __init__(self, node: Node) -> None:
+        self.lab, (self.pod, self.other) = NetworkLab(node), node.pods
+
+    async def read(self, *pods):
+        request = ReadMeters("test", pods, (PROBE_PORT, PROBE_PORT + 1))
+        return (await self.lab.post("node", "/v1/meter", request, MeterReadings)).pods
+
+    async def counts(self):
+        """By peer, port, whether the pod is the client, whether it sent, and size."""
+        await asyncio.sleep(1.1 * ONE_GO_S)  # Until then the last message may still grow.
+        reading = (await self.read(self.pod.ref))[self.pod.ref.name]
+        return Counter(
+            {
+                (flow.peer, flow.port, flow.is_client, each.sent, each.size): each.messages
+                for flow in reading.flows
+                for each in flow.counts
+            }
+        )
+
+    @contextmanager
+    def connection(self, address, inside, source_port=0):
+        family = socket.AF_INET6 if ":" in address else socket.AF_INET
+        with ExitStack() as stack:
+            listener = stack.enter_context(
+                self.pod.inside(lambda: socket.create_server(("", PORT), family=family))
+            )
+            client = stack.enter_context(inside(lambda: socket.socket(family)))
+            client.settimeout(10)
+            client.bind(("", source_port))
+            client.connect((address, PORT))
+            yield client, stack.enter_context(listener.accept()[0])
+
+
+@pytest_asyncio.fixture
+async def meter(machine: Node) -> AsyncIterator[Meter]:
+    async with aiohttp.ClientSession() as machine.http:
+        await machine.start_agent()
+        made = Meter(machine)
+        assert (await made.read(made.pod.ref))[made.pod.ref.name].is_first
+        yield made
+        await made.read()
+        await asyncio.to_thread(machine.tidy)
+
+
+def say(sender, receiver, text):
+    sender.sendall(text)
+    assert receiver.recv(len(text)) == text
+
+
+async def test_messages_are_counted_by_peer_direction_and_size_in_both_families(meter: Meter) -> None:
+    for own, peer in ((meter.pod.address, meter.other.address), (meter.pod.ipv6, meter.other.ipv6)):
+        with meter.connection(own, meter.other.inside) as (client, server):
+            for request in (b"PING\r\n", b"GET /metrics HTTP/1.1\r\n", b"PING\r\n"):
+                say(client, server, request)
+                say(server, client, b"x" * 700)
+        flow = (peer, PORT, False)
+        assert await meter.counts() == {
+            (*flow, False, CONNECT): 1,
+            (*flow, False, 6): 2,
+            (*flow, True, 700): 2,
+            (*flow, False, SCRAPE): 1,
+            (*flow, True, SCRAPE): 1,
+        }
+
+
+async def test_probes_lookups_and_loopback_are_left_out_and_the_node_is_marked(meter: Meter) -> None:
+    address, other = meter.pod.address, meter.other
+    for source_port in (PROBE_PORT, traffic.PROBE_PORTS[0]):
+        with meter.connection(address, other.inside, source_port) as (client, server):
+            say(server, client, b"220 welcome")
+    with meter.connection(address, meter.pod.inside) as (client, server):
+        say(client, server, b"to itself")
+    with meter.connection(address, lambda make: make()) as (client, server):
+        say(client, server, b"ready?")
+    with meter.pod.inside(lambda: socket.socket(type=socket.SOCK_DGRAM)) as sender:
+        sender.sendto(b"a lookup", (other.address, 53))
+        for datagram in (traffic.BYPASS + b"1", traffic.TEST + b"1", b"x", b"faultlab.hits:1|c"):
+            sender.sendto(datagram, (other.address, 8125))
+    assert await meter.counts() == {
+        ("", PORT, False, False, CONNECT): 1,
+        ("", PORT, False, False, 6): 1,
+        (other.address, 8125, True, True, 1): 1,
+        (other.address, 8125, True, True, 17): 1,
+    }
+
+
+async def test_a_busy_pod_is_sampled_and_its_count_estimated(meter: Meter) -> None:
+    with meter.pod.inside(lambda: socket.socket(type=socket.SOCK_DGRAM)) as sender:
+        for _ in range(4 * FRAMES):
+            sender.sendto(b"x", (meter.other.address, 8125))
+    (reading,) = (await meter.read(meter.pod.ref)).values()
+    assert reading.is_sample
+    assert (
+        FRAMES < reading.flows[0].counts[0].messages <= 4 * FRAMES
+    )  # Some may wait for ARP, and be dropped.
+
+
+async def test_a_meter_ends_when_it_is_no_longer_asked_for_and_a_missing_pod_says_why(meter: Meter) -> None:
+    def taps():
+        with open(f"/proc/{meter.pod.process.pid}/net/packet") as listed:
+            return len(listed.readlines()) - 1
+
+    assert taps() >= 1
+    readings = await meter.read(PodRef("faultlab", "gone", "containerd://gone"))
+    assert readings["gone"].problem
+    await until("the tap is closed", lambda: taps() == 0)
