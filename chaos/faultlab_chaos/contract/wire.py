@@ -29,6 +29,8 @@ PER_POD_MS: Final = 10
 """How much longer a request for probes may take for each pod that the agent has to enter."""
 MAX_DAMAGE: Final = 128
 """The longest list of damage; counters go on beyond it."""
+MAX_UNFOLLOWED: Final = 8
+"""The most files of one pod that are named as not followed."""
 
 
 class PodRef(msgspec.Struct, frozen=True, rename="camel"):
@@ -210,6 +212,16 @@ class Damage(msgspec.Struct, frozen=True, rename="camel"):
     lost_bytes: int | None = None
 
 
+UnfollowedReason: TypeAlias = Literal["mapped", "ioUring", "unreadable"]
+
+
+class UnfollowedFile(msgspec.Struct, frozen=True, rename="camel"):
+    """A file that `loseUnsynced` leaves alone, because it cannot see its writes or its syncs."""
+
+    path: str
+    reason: UnfollowedReason
+
+
 class InjectionState(msgspec.Struct, frozen=True, rename="camel"):
     """One injection on one pod."""
 
@@ -227,6 +239,7 @@ class InjectionState(msgspec.Struct, frozen=True, rename="camel"):
     series: int = 0
     """Changes when the counters start from zero again, as after a restart of the agent."""
     damage: tuple[Damage, ...] = ()
+    unfollowed: tuple[UnfollowedFile, ...] = ()
 
 
 class InjectionsStatus(msgspec.Struct, frozen=True, rename="camel"):

@@ -10,7 +10,14 @@ import msgspec
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.limits import check_count, check_pod
-from faultlab_chaos.contract.wire import MAX_DAMAGE, InjectionState, PodRef, TracedInjection, Trigger
+from faultlab_chaos.contract.wire import (
+    MAX_DAMAGE,
+    MAX_UNFOLLOWED,
+    InjectionState,
+    PodRef,
+    TracedInjection,
+    Trigger,
+)
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, RequestRefused
 from faultlab_chaos.tracing.holds import Hold, Holder, Report, stray_tracer
 
@@ -69,6 +76,7 @@ class _Target:
             earlier.reached_unix_ns or now.reached_unix_ns,
             dict(counters),
             (earlier.damage + now.damage)[:MAX_DAMAGE],
+            unfollowed=list(dict.fromkeys(earlier.unfollowed + now.unfollowed))[:MAX_UNFOLLOWED],
         )
 
     def release(self) -> None:
@@ -199,4 +207,5 @@ def _state(key: tuple[str, str, str], target: _Target, problem: str, lease_ms: i
         counters=total.counters,
         series=target.series,
         damage=tuple(total.damage),
+        unfollowed=tuple(total.unfollowed),
     )

@@ -15,7 +15,7 @@ from typing import Any, Final
 import msgspec
 
 from faultlab_chaos.agent.containers import Container
-from faultlab_chaos.contract.wire import MAX_DAMAGE, Damage, Trigger
+from faultlab_chaos.contract.wire import MAX_DAMAGE, Damage, Trigger, UnfollowedFile
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.tracing.processes import status_of, tree_of
 
@@ -45,6 +45,7 @@ class Report(msgspec.Struct):
     counters: dict[str, float] = {}
     damage: list[Damage] = []
     ended: bool = False
+    unfollowed: list[UnfollowedFile] = []
 
 
 class _Worker:
@@ -112,6 +113,7 @@ class _Worker:
         if (earlier := self.reports.get(message.get("report", 0))) is not None:
             report = self.reports[message["report"]] = msgspec.convert(message, Report)
             report.damage = (earlier.damage + report.damage)[:MAX_DAMAGE]
+            report.unfollowed = earlier.unfollowed + report.unfollowed
         return message
 
 

@@ -18,7 +18,7 @@ def numbers(*names: str) -> frozenset[int]:
 
 READS = numbers("read", "pread64", "readv", "preadv", "preadv2")
 WRITE, PWRITE, WRITEV = NATIVE.calls["write"], NATIVE.calls["pwrite64"], NATIVE.calls["writev"]
-PWRITEV2, FTRUNCATE, FCNTL = NATIVE.calls["pwritev2"], NATIVE.calls["ftruncate"], NATIVE.calls["fcntl"]
+PWRITEV2, FCNTL = NATIVE.calls["pwritev2"], NATIVE.calls["fcntl"]
 WRITES = numbers("write", "pwrite64", "writev", "pwritev", "pwritev2")
 OTHER_WRITES = numbers("sendfile", "splice", "copy_file_range", "fallocate")
 SYNCS = numbers("fsync", "fdatasync")
@@ -37,8 +37,22 @@ _ENTRY = 1
 _INFO = struct.Struct("B3xI16xq6q")
 _info = ctypes.create_string_buffer(_INFO.size)
 _info_address = ctypes.addressof(_info)
-_NOT_ON_DISK = ("/proc/", "/sys/", "/dev/", "/memfd:")
+NOT_ON_DISK = ("/proc/", "/sys/", "/dev/", "/memfd:")
 _LOG_OUTPUT = (1, 2)
+
+Inode = tuple[int, int]
+"""A file's device and its number there."""
+
+
+def inode_of(file: str | int) -> Inode:
+    """Raises OSError."""
+    status = os.stat(file)
+    return status.st_dev, status.st_ino
+
+
+def untagged(address: int) -> int:
+    """On arm64 the top byte of a pointer may be a tag."""
+    return address & (2**56 - 1)
 
 
 def read_stop(thread: int) -> tuple[bool, int, list[int]]:
@@ -51,27 +65,20 @@ def read_stop(thread: int) -> tuple[bool, int, list[int]]:
     return kind == _ENTRY, value if architecture == NATIVE.audit else -1, arguments
 
 
-class Call:
-    """A system call between its entry and its exit."""
+class OpenFile:
+    """One of a thread's file descriptors."""
 
-    def __init__(self, thread: int, number: int, arguments: list[int]) -> None:
+    def __init__(self, thread: int, descriptor: int) -> None:
         self.thread = thread
-        self.number = number
-        self.arguments = arguments
-        self.entered_at = time.monotonic()
-        self.error: int = 0
-        """The errno with which the tracer has failed it."""
-        self.late_s: float | None = None
-        """How much longer than requested it was delayed; None until the delay is over."""
-        self.descriptor = arguments[2 if number in _WRITE_TO_THIRD else 0] & 0xFFFFFFFF
-        self.link = f"/proc/{thread}/fd/{self.descriptor}"
+        self.descriptor = descriptor
+        self.link = f"/proc/{thread}/fd/{descriptor}"
 
     @cached_property
     def path(self) -> str:
         """The file or directory as the container names it; empty for sockets, devices and log output."""
         try:
             path = os.readlink(self.link)
-            if self.descriptor in _LOG_OUTPUT or not path.startswith("/") or path.startswith(_NOT_ON_DISK):
+            if self.descriptor in _LOG_OUTPUT or not path.startswith("/") or path.startswith(NOT_ON_DISK):
                 return ""
             return path if stat.S_IFMT(os.stat(self.link).st_mode) in (stat.S_IFREG, stat.S_IFDIR) else ""
         except OSError:
@@ -83,6 +90,28 @@ class Call:
         with open(f"/proc/{self.thread}/fdinfo/{self.descriptor}", "rb", buffering=0) as info:
             _, position, _, flags, *_ = info.read(128).split()
         return int(position), int(flags, 8)
+
+
+def open_files(process: int) -> list[OpenFile]:
+    """Empty if the process has ended, or may not be inspected."""
+    try:
+        return [OpenFile(process, int(name)) for name in os.listdir(f"/proc/{process}/fd")]
+    except OSError:
+        return []
+
+
+class Call(OpenFile):
+    """A system call between its entry and its exit."""
+
+    def __init__(self, thread: int, number: int, arguments: list[int]) -> None:
+        super().__init__(thread, arguments[2 if number in _WRITE_TO_THIRD else 0] & 0xFFFFFFFF)
+        self.number = number
+        self.arguments = arguments
+        self.entered_at = time.monotonic()
+        self.error: int = 0
+        """The errno with which the tracer has failed it."""
+        self.late_s: float | None = None
+        """How much longer than requested it was delayed; None until the delay is over."""
 
     @property
     def write_flags(self) -> int:

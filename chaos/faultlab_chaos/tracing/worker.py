@@ -210,9 +210,9 @@ class Worker:
             "counters": dict(effect.counters),
             "ended": ended,
         }
-        if report != lease.reported or effect.damage:
-            _send(report=name, damage=effect.damage, **report)
-            lease.reported, effect.damage = report, []
+        if report != lease.reported or effect.damage or effect.unfollowed:
+            _send(report=name, damage=effect.damage, unfollowed=effect.unfollowed, **report)
+            lease.reported, effect.damage, effect.unfollowed = report, [], []
 
 
 class _Input:

@@ -17,7 +17,7 @@ _CALLS = {
     "socket": 198, "accept": 202, "socketpair": 199, "accept4": 242, "dup": 23, "pipe2": 59,
     "memfd_create": 279, "pidfd_open": 434, "timerfd_create": 85, "eventfd2": 19, "epoll_create1": 20,
     "inotify_init1": 26, "mmap": 222, "mprotect": 226, "rt_sigprocmask": 135, "clock_gettime": 113,
-    "rt_sigreturn": 139,
+    "rt_sigreturn": 139, "munmap": 215, "mremap": 216, "pkey_mprotect": 288, "io_uring_setup": 425,
 }  # fmt: skip
 _NO_SUCH_CALL, _SKIP = 0xFFFF, -1
 

@@ -16,6 +16,7 @@ _CALLS = {
     "dup": 32, "pipe2": 293, "memfd_create": 319, "pidfd_open": 434, "epoll_create": 213, "inotify_init": 253,
     "timerfd_create": 283, "eventfd": 284, "eventfd2": 290, "epoll_create1": 291, "inotify_init1": 294,
     "mmap": 9, "mprotect": 10, "rt_sigprocmask": 14, "restart_syscall": 219, "clock_gettime": 228,
+    "munmap": 11, "mremap": 25, "pkey_mprotect": 329, "io_uring_setup": 425,
 }  # fmt: skip
 _RESTART_ERRORS = (-512, -513, -514)  # ERESTARTSYS, ERESTARTNOINTR, ERESTARTNOHAND
 _RESTART_BLOCK = -516

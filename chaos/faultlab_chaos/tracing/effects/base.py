@@ -36,6 +36,8 @@ class Effect:
         """Totals, so that those of a pod's successive containers can be added."""
         self.damage: list[dict[str, object]] = []
         """Lasting changes to files since the last report: see `wire.Damage`."""
+        self.unfollowed: list[dict[str, str]] = []
+        """Files that it has had to leave alone since the last report: see `wire.UnfollowedFile`."""
 
     def begin(self) -> None:
         """Called at once, or at the trigger's moment. Raises Refused or OSError."""

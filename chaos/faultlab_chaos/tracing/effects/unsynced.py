@@ -1,184 +1,378 @@
 """Turns a crash into a power failure: writes that were not synced are undone before the container restarts.
 
-Each write is recorded with the bytes that it replaces, and forgotten when its file is synced. Synced data
-must never be lost, so whatever cannot be recorded exactly counts as a sync. A disk may write back at any
-time, so that is always a possible outcome. Writes are undone newest first: if the worker dies half way, what
-remains is a prefix of them.
+Each write is recorded in an undo log, and leaves it when its own file is synced. Synced data must never be
+lost. So where the tracer cannot see a file's writes or its syncs, it leaves the file alone and reports it.
+
+The counter `followedFiles` has the files that were written and never had to be left alone, and
+`followedCrashes` the crashes that could have lost something.
 """
 
+import errno
+import mmap
 import os
-import struct
-from collections import deque
+import time
+from collections.abc import Callable
 from contextlib import suppress
 
 from faultlab_chaos.tracing import syscalls
 from faultlab_chaos.tracing.effects.base import Effect, printable
 from faultlab_chaos.tracing.effects.calls import matches
-from faultlab_chaos.tracing.syscalls import Call
+from faultlab_chaos.tracing.files import file_systems, requests, rings
+from faultlab_chaos.tracing.files.mappings import KnownMappings, Mapping, mappings_of
+from faultlab_chaos.tracing.files.requests import Sync, Write
+from faultlab_chaos.tracing.files.undo_log import Entry, UndoLog
+from faultlab_chaos.tracing.processes import status_of, tree_of
+from faultlab_chaos.tracing.syscalls import Call, Inode, OpenFile, inode_of, numbers, untagged
 
-MAX_FILES = 64
-MAX_BYTES = 8 * 2**20
-"""The memory for records; beyond it the oldest writes count as written back."""
-_RECORD_BYTES = 200
-_MAX_VECTORS = 1024
-_RWF_APPEND = 0x10
-_ANY_FILE = syscalls.numbers("msync", "truncate", "sync", "io_submit", "syncfs", "io_uring_enter")
-_ONE_FILE = syscalls.SYNCS | syscalls.OTHER_WRITES | {syscalls.FTRUNCATE}
-_OPEN_FLAGS = dict.fromkeys(syscalls.numbers("open"), 1) | dict.fromkeys(syscalls.numbers("openat"), 2)
+MAX_REPORTED = 8
+"""As `wire.MAX_UNFOLLOWED`, which the worker cannot import."""
+MAPPED, IO_URING, UNREADABLE = "mapped", "ioUring", "unreadable"
+"""The values of `wire.UnfollowedReason`."""
+_MAX_REMEMBERED = 4096
+_SCAN_EVERY_S = 1.0
+_SCAN_SHARE = 0.02
+"""The most of its time that the tracer spends on regular scans, during which the container's calls wait."""
+_MS_SYNC, _FALLOC_KEEP_SIZE = 0x4, 0x1
+_CALL_WILL_FAIL = (errno.ENOENT, errno.EFAULT, errno.ESRCH)
+"""Its descriptor is closed, an address is bad, or its thread is dead."""
 
-_Inode = tuple[int, int]
-
-
-class _Write:
-    __slots__ = ("length", "number", "offset", "replaced", "size_before")
-
-    def __init__(self, number: int, offset: int, length: int, replaced: bytes, size_before: int) -> None:
-        self.number, self.offset, self.length = number, offset, length
-        self.replaced, self.size_before = replaced, size_before
-
-
-class _File:
-    def __init__(self, call: Call) -> None:
-        self.path = call.path
-        self.descriptor = os.open(call.link, os.O_RDWR | os.O_NONBLOCK)
-        self.writes: deque[_Write] = deque()
-        self.max_size = os.fstat(self.descriptor).st_size
-        """The largest size that the recorded writes explain."""
-
-    @property
-    def extended_by_others(self) -> bool:
-        """Whether an untraced process, such as a sidecar, has added data that truncating would destroy."""
-        return os.fstat(self.descriptor).st_size > self.max_size
+_WRITES = syscalls.WRITES | requests.COPIES
+_MMAP, _MUNMAP = numbers("mmap"), numbers("munmap")
+_PROTECTS = numbers("mprotect", "pkey_mprotect")
+_CHANGES_MAPPING = _PROTECTS | _MUNMAP | numbers("mremap")
 
 
 class LoseUnsynced(Effect):
-    intercepts = syscalls.WRITES | syscalls.OPENS | _ONE_FILE | _ANY_FILE
-
     def __init__(self, process: int, path: str) -> None:
         super().__init__(process)
         self.problem = f"it has not written to a file under {path} yet"
         self._path = path
-        self._files: dict[_Inode, _File] = {}
-        self._bytes = self._number = 0
-        self._syncing: dict[int, tuple[_Inode, int]] = {}
-        """For each thread inside an fsync: the file, and the last write that the fsync covers."""
+        self._log = UndoLog()
+        self._mappings = KnownMappings()
+        self._syncing: dict[int, tuple[Inode, int | None]] = {}
+        """For each thread inside a sync: the file, and the last entry that it covers; None for all."""
+        self._writing: dict[int, dict[int, Entry]] = {}
+        """For each thread inside a write: its entries, by their index in the call."""
+        self._followed: set[Inode] = set()
+        self._unfollowed: set[Inode] = set()
+        self._reported: set[str] = set()
+        self._left_alone: dict[Inode, str] = {}
+        """The files of which nothing is undone, with the reason."""
+        self._all_left_alone = ""
+        """The reason, once a sync of any file could go unseen."""
+
+        # sync_file_range is not among them: it flushes neither the file's size nor the disk's cache.
+        self._before = _by_number(
+            (_WRITES, self._before_write),
+            (syscalls.SYNCS, self._before_fsync),
+            (numbers("msync"), self._before_msync),
+            (numbers("syncfs"), self._before_syncfs),
+            (numbers("sync"), lambda _: self._log.keep_all()),
+            (numbers("ftruncate"), lambda call: self._resize(call.link, call.arguments[1])),
+            (numbers("truncate"), self._before_truncate),
+            (numbers("fallocate"), self._before_fallocate),
+            (numbers("io_submit"), self._before_io_submit),
+            (numbers("io_uring_setup"), self._before_ring_setup),
+            (numbers("io_uring_enter"), self._before_ring_enter),
+        )
+        self._after = _by_number(
+            (_WRITES, self._after_write),
+            (syscalls.SYNCS, self._after_sync),
+            (numbers("io_submit"), self._after_io_submit),
+            (syscalls.OPENS, self._after_open),
+            (_MMAP, self._after_mmap),
+            (_CHANGES_MAPPING, self._after_change_of_mapping),
+        )
+        self.intercepts = frozenset({*self._before, *self._after})
+
+    def begin(self) -> None:
+        # Not now: a mapping could be made between the scan and the first intercepted call.
+        self.wake_at = 0.0
+
+    def wake(self, now: float) -> None:
+        self._scan()
+        self.wake_at = now + max(_SCAN_EVERY_S, (time.monotonic() - now) / _SCAN_SHARE)
 
     def selects(self, call: Call) -> bool:
-        if call.number in _OPEN_FLAGS:
-            return bool(call.arguments[_OPEN_FLAGS[call.number]] & os.O_TRUNC)
-        # Any path: a recorded file may have been renamed since.
-        return call.number in _ANY_FILE or call.number in syscalls.OPENS or bool(call.path)
+        address, length, protection, flags, *_ = call.arguments
+        if call.number in _WRITES:
+            return bool(call.path)  # Any path: a recorded file may have been renamed since.
+        if call.number in syscalls.OPENS:
+            return requests.truncates(call)
+        if call.number in _MMAP:
+            return bool(flags & mmap.MAP_SHARED and not flags & mmap.MAP_ANONYMOUS)
+        if call.number in _PROTECTS and not protection & mmap.PROT_WRITE:
+            return False
+        if call.number in _CHANGES_MAPPING:
+            return self._mappings.any_at(untagged(address), length)
+        return True
 
     def before_call(self, call: Call) -> None:
+        # A thread that has ended inside a call leaves these behind, and its id may be used again.
+        self._syncing.pop(call.thread, None)
+        self._writing.pop(call.thread, None)
         try:
-            if call.number in _ANY_FILE:
-                self.end()
-            elif call.number in syscalls.SYNCS:
-                self._syncing[call.thread] = _inode(call.link), self._number
-            elif call.number in syscalls.WRITES and matches(call.path, self._path):
-                self.problem = ""
-                self.counters["writes"] += 1
-                self._record(call)
-            elif call.number not in syscalls.OPENS:
-                self._forget(_inode(call.link))
-        except (OSError, OverflowError, struct.error):
-            self.end()
+            if call.number in self._before:
+                self._before[call.number](call)
+        except OSError as error:
+            if error.errno not in _CALL_WILL_FAIL:
+                self._leave_all_alone(UNREADABLE)
 
     def after_call(self, call: Call, result: int) -> None:
-        covered = self._syncing.pop(call.thread, None)
-        if result < 0:
-            return
         try:
-            if covered is not None:
-                self._forget(*covered)
-            elif call.number in syscalls.OPENS:
-                self._forget(_inode(f"/proc/{call.thread}/fd/{result}"))
-            elif call.number in syscalls.WRITES and call.syncs:
-                self._forget(_inode(call.link))
-        except OSError:
-            self.end()
+            if call.number in self._after:
+                self._after[call.number](call, result)
+        except OSError:  # Another thread has closed the descriptor, so the call may have met any file.
+            self._log.keep_all()
 
     def on_exit(self, exit_code: int) -> None:
         if exit_code == 0:
             return
         self.counters["crashes"] += 1
-        for file in self._files.values():
-            with suppress(OSError):
-                self._undo(file)
+        losses = self._log.undo()
+        if losses or self._followed:
+            self.counters["followedCrashes"] += 1
+        for loss in losses:
+            self.counters["lostWrites"] += loss.writes
+            self.counters["lostBytes"] += loss.length
+            self.damage.append(
+                {"path": printable(loss.path), "offset": loss.offset, "lostBytes": loss.length}
+            )
 
     def end(self) -> None:
-        for inode in list(self._files):
-            self._forget(inode)
+        self._log.keep_all()
 
-    def _record(self, call: Call) -> None:
-        inode, length = _inode(call.link), _length(call)
-        position, flags = call.position_and_flags
-        if flags & os.O_ACCMODE == os.O_RDONLY or not length:
+    # Writes.
+
+    def _before_write(self, call: Call) -> None:
+        write, inode = requests.write_of(call), inode_of(call.link)
+        if write.synchronous:
+            self._syncing[call.thread] = inode, None
+        if self._can_undo(inode, write) and (entry := self._record(inode, write)):
+            self._writing[call.thread] = {0: entry}
+
+    def _after_write(self, call: Call, result: int) -> None:
+        for entry in self._writing.pop(call.thread, {}).values():
+            if result < entry.length:
+                self._log.shorten(entry, max(result, 0))
+        self._after_sync(call, result)
+
+    def _before_io_submit(self, call: Call) -> None:
+        """Syncs count at once, as another thread may learn of their completion before this call returns."""
+        entries = self._writing[call.thread] = {}
+        for index, request in requests.submitted(call):
+            inode = inode_of(request.file.link)
+            if isinstance(request, Sync):
+                self._log.keep(inode)
+            elif not self._can_undo(inode, request):
+                continue
+            elif request.synchronous:
+                self._log.promise(inode, request)
+            elif entry := self._record(inode, request):
+                entries[index] = entry
+
+    def _after_io_submit(self, call: Call, accepted: int) -> None:
+        for index, entry in self._writing.pop(call.thread, {}).items():
+            if index >= accepted:
+                self._log.shorten(entry, 0)
+
+    def _can_undo(self, inode: Inode, write: Write) -> bool:
+        """Counts a write that is about to happen. If it cannot be undone, keeps what it builds on."""
+        path = write.file.path
+        if not write.length or (write.offset or 0) < 0:
+            return False
+        if not matches(path, self._path):
+            self._log.keep(inode)
+            return False
+        self.problem = ""
+        self.counters["writes"] += 1
+
+        if reason := self._all_left_alone or self._left_alone.get(inode):
+            self._report(inode, path, reason)
+            return False
+        if inode in self._mappings.writable:
+            if self._mappings.outdated:
+                self._scan()
+            offset = os.stat(write.file.link).st_size if write.offset is None else write.offset
+            part = range(offset, offset + write.length)
+            if self._all_left_alone or self._mappings.can_write(inode, part):
+                self._log.keep_part(inode, part)
+                return False
+
+        if inode not in self._unfollowed and len(self._followed) < _MAX_REMEMBERED:
+            self._followed.add(inode)
+            self.counters["followedFiles"] = len(self._followed)
+        return True
+
+    def _record(self, inode: Inode, write: Write) -> Entry | None:
+        try:
+            return self._log.record(inode, write)
+        except OSError as error:
+            self._log.keep(inode)
+            if isinstance(error, PermissionError):
+                self._leave_alone(inode, write.file.path, UNREADABLE)
+            return None
+
+    # Changes of a file's size.
+
+    def _resize(self, file: str, size: int) -> None:
+        inode = inode_of(file)
+        if size >= os.stat(file).st_size:
+            self._log.allow_size(inode, size)
+        else:
+            self._log.start_over(inode)
+
+    def _before_truncate(self, call: Call) -> None:
+        try:
+            self._resize(requests.named_file(call), call.arguments[1])
+        except FileNotFoundError:  # It may lead through a link that only the container can follow.
+            self._log.keep_all()
+
+    def _before_fallocate(self, call: Call) -> None:
+        _, mode, offset, length, *_ = call.arguments
+        if mode & 0xFFFFFFFF == 0:
+            self._log.allow_size(inode_of(call.link), offset + length)
+        elif mode & 0xFFFFFFFF != _FALLOC_KEEP_SIZE:
+            self._log.start_over(inode_of(call.link))
+
+    def _after_open(self, call: Call, result: int) -> None:
+        if result >= 0:
+            self._log.start_over(inode_of(OpenFile(call.thread, result).link))
+
+    # Syncs.
+
+    def _before_fsync(self, call: Call) -> None:
+        self._syncing[call.thread] = inode_of(call.link), self._log.latest
+
+    def _after_sync(self, call: Call, result: int) -> None:
+        covered = self._syncing.pop(call.thread, None)
+        if covered is not None and result >= 0:
+            self._log.keep(*covered)
+
+    def _before_msync(self, call: Call) -> None:
+        """It syncs that part of the file, also what `write` has put there. MS_ASYNC does nothing on Linux."""
+        address, length, flags, *_ = call.arguments
+        if not (flags & _MS_SYNC and self._log):
             return
-        if not 0 < length <= MAX_BYTES:
-            self._forget(inode)
+        for mapping in mappings_of(call.thread):
+            if part := mapping.part(untagged(address), _whole_pages(length)):
+                # By number alone: a mapping whose name is gone may show another device than stat does.
+                candidates = (mapping.inode()[1], mapping.listed_inode[1])
+                for inode, _, _ in self._log.files():
+                    if inode[1] in candidates:
+                        self._log.keep_part(inode, part)
+
+    def _before_syncfs(self, call: Call) -> None:
+        for inode, _, link in self._log.files():
+            if file_systems.may_be_the_same(call.link, link):
+                self._log.keep(inode)
+
+    # io_uring.
+
+    def _before_ring_setup(self, call: Call) -> None:
+        if requests.setup_flags(call) & rings.SETUP_SQPOLL:
+            self._leave_all_alone(IO_URING)
+
+    def _before_ring_enter(self, call: Call) -> None:
+        if self._all_left_alone:
             return
-        if inode in self._files and self._files[inode].extended_by_others:
-            self._forget(inode)
-        if inode not in self._files:
-            self._files[inode] = _File(call)
-        file = self._files[inode]
-        if _inode(file.descriptor) != inode:
-            raise OSError("another thread has replaced the descriptor")
-        size = os.fstat(file.descriptor).st_size
-        if flags & os.O_APPEND or call.write_flags & _RWF_APPEND:
-            position = size
-            file.max_size += length  # Another thread's append may still be under way.
-        elif call.number not in (syscalls.WRITE, syscalls.WRITEV) and call.arguments[3] >= 0:
-            position = call.arguments[3]
-        file.max_size = max(file.max_size, position + length)
-        replaced = os.pread(file.descriptor, max(0, min(length, size - position)), position)
-        self._number += 1
-        file.writes.append(_Write(self._number, position, length, replaced, size))
-        self._bytes += len(replaced) + _RECORD_BYTES
-        while self._bytes > MAX_BYTES or len(self._files) > MAX_FILES:
-            number, oldest = min((each.writes[0].number, key) for key, each in self._files.items())
-            self._forget(oldest, number)
-
-    def _forget(self, inode: _Inode, up_to: int | None = None) -> None:
-        """Counts the file's writes as durable."""
-        file = self._files.get(inode)
-        if file is None:
+        found = rings.entered(call)
+        if found is None:
+            self._leave_all_alone(IO_URING)
             return
-        while file.writes and (up_to is None or file.writes[0].number <= up_to):
-            self._bytes -= len(file.writes.popleft().replaced) + _RECORD_BYTES
-        if not file.writes:
-            os.close(self._files.pop(inode).descriptor)
+        for file in found.synced:
+            with suppress(FileNotFoundError):  # Only this request fails.
+                self._log.keep(inode_of(file.link))
+        for file in found.changed:
+            if file.path:
+                self._leave_alone(inode_of(file.link), file.path, IO_URING)
 
-    def _undo(self, file: _File) -> None:
-        if not os.fstat(file.descriptor).st_nlink or file.extended_by_others:
+    # Mappings.
+
+    def _after_mmap(self, call: Call, address: int) -> None:
+        _, length, protection, _, descriptor, offset = call.arguments
+        file = OpenFile(call.thread, descriptor & 0xFFFFFFFF)
+        if address < 0 or not file.path:
             return
-        lost = []
-        for write in reversed(file.writes):
-            grew = os.fstat(file.descriptor).st_size > write.size_before
-            if grew or os.pread(file.descriptor, len(write.replaced), write.offset) != write.replaced:
-                lost.append(write)
-                os.pwrite(file.descriptor, write.replaced, write.offset)
-            if grew:
-                os.ftruncate(file.descriptor, write.size_before)
-        if lost:
-            length = sum(write.length for write in lost)
-            self.counters["lostWrites"] += len(lost)
-            self.counters["lostBytes"] += length
-            offset = min(write.offset for write in lost)
-            self.damage.append({"path": printable(file.path), "offset": offset, "lostBytes": length})
+        writable, inode = bool(protection & mmap.PROT_WRITE), inode_of(file.link)
+        self._mappings.add(
+            Mapping(call.thread, address, _whole_pages(length), writable, offset, inode, file.path)
+        )
+        if inode in self._mappings.writable:
+            self._leave_mapped_part_alone(inode)
+
+    def _after_change_of_mapping(self, call: Call, result: int) -> None:
+        if call.number in _MUNMAP:
+            self._mappings.outdated = True
+        elif result >= 0:
+            self._scan()
+
+    def _leave_mapped_part_alone(self, inode: Inode) -> None:
+        """Undoing a write there could destroy a later one through the mapping, or leave half of a page."""
+        path, part = self._mappings.writable[inode]
+        self._log.keep_part(inode, part)
+        self._report(inode, path, MAPPED)
+
+    def _scan(self) -> None:
+        """Finds what no intercepted call has shown, such as mappings and rings from before the fault."""
+        found: list[Mapping] = []
+        for process, threads in tree_of(self.process).items():
+            if any(map(rings.is_polling, threads)):
+                self._leave_all_alone(IO_URING)
+            # The main thread may have ended before the others, and then it shows nothing.
+            has_ended = status_of(process).get("State", "").startswith("Z")
+            with suppress(OSError):
+                found += mappings_of(threads[-1] if has_ended and threads else process)
+        self._mappings = KnownMappings(found)
+        for inode in self._mappings.writable:
+            self._leave_mapped_part_alone(inode)
+        if self._all_left_alone:
+            self._report_open_files()
+
+    # Files that cannot be followed.
+
+    def _leave_alone(self, inode: Inode, path: str, reason: str) -> None:
+        self._log.keep(inode)
+        self._report(inode, path, reason)
+        self._left_alone[inode] = reason
+        if len(self._left_alone) > _MAX_REMEMBERED:
+            self._leave_all_alone(reason)
+
+    def _leave_all_alone(self, reason: str) -> None:
+        if self._all_left_alone:
+            return
+        self._all_left_alone = reason
+        for inode, path, _ in self._log.files():
+            self._report(inode, path, reason)
+        self._log.keep_all()
+        self._followed.clear()
+        self.counters["followedFiles"] = 0
+        self._report_open_files()
+
+    def _report_open_files(self) -> None:
+        for process in tree_of(self.process):
+            for file in syscalls.open_files(process):
+                with suppress(OSError):
+                    if file.path and file.position_and_flags[1] & os.O_ACCMODE != os.O_RDONLY:
+                        self._report(inode_of(file.link), file.path, self._all_left_alone)
+
+    def _report(self, inode: Inode, path: str, reason: str) -> None:
+        if not matches(path, self._path):
+            return
+        self.problem = ""  # The fault does all that it can. Whether that is enough is for the judge to say.
+        if len(self._unfollowed) < _MAX_REMEMBERED:
+            self._unfollowed.add(inode)
+        self._followed.discard(inode)
+        self.counters["followedFiles"] = len(self._followed)
+        self.counters["unfollowedFiles"] = len(self._unfollowed)
+        if path not in self._reported and len(self._reported) < MAX_REPORTED:
+            self._reported.add(path)
+            self.unfollowed.append({"path": printable(path), "reason": reason})
 
 
-def _inode(file: str | int) -> _Inode:
-    status = os.stat(file)
-    return status.st_dev, status.st_ino
+def _by_number(*handlers: tuple[frozenset[int], Callable[..., None]]) -> dict[int, Callable[..., None]]:
+    return {number: handler for calls, handler in handlers for number in calls}
 
 
-def _length(call: Call) -> int:
-    """Returns the number of bytes that a write asks for."""
-    _, address, count, *_ = call.arguments
-    if call.number in (syscalls.WRITE, syscalls.PWRITE):
-        return count
-    with open(f"/proc/{call.thread}/mem", "rb", buffering=0) as memory:
-        vectors = os.pread(memory.fileno(), 16 * min(count & 0xFFFFFFFF, _MAX_VECTORS), address)
-    return sum(length for (length,) in struct.iter_unpack("8xQ", vectors))
+def _whole_pages(length: int) -> int:
+    return length + -length % mmap.PAGESIZE

@@ -1,0 +1,206 @@
+"""The writes that a power failure could still take, each with the bytes that it replaced.
+
+To keep a write is always safe, since a disk may write back at any time. So whatever cannot be recorded
+exactly is kept. Writes are undone newest first: if the worker dies half way, a prefix of them remains.
+"""
+
+import os
+from collections import deque
+from contextlib import suppress
+from typing import NamedTuple
+
+from faultlab_chaos.tracing.files.file_systems import syncs_every_write
+from faultlab_chaos.tracing.files.requests import Write
+from faultlab_chaos.tracing.syscalls import Inode, OpenFile, inode_of
+
+MAX_FILES = 64
+MAX_BYTES = 8 * 2**20
+"""The memory for entries; beyond it the oldest writes count as written back."""
+_ENTRY_BYTES = 200
+_MAX_PROMISES = 1024
+
+
+class Entry:
+    __slots__ = ("inode", "length", "number", "offset", "replaced", "size_before")
+
+    def __init__(self, inode: Inode, number: int, part: range, replaced: bytes, size_before: int) -> None:
+        self.inode, self.number = inode, number
+        self.offset, self.length = part.start, part.stop - part.start
+        self.replaced, self.size_before = replaced, size_before
+
+    @property
+    def end(self) -> int:
+        return self.offset + self.length
+
+
+class Loss(NamedTuple):
+    """What was undone in one file."""
+
+    path: str
+    offset: int
+    writes: int
+    length: int
+
+
+class _File:
+    def __init__(self, file: OpenFile) -> None:
+        self.path = file.path
+        self.descriptor = os.open(file.link, os.O_RDWR | os.O_NONBLOCK)
+        self.entries: deque[Entry] = deque()
+        self.max_size = self.size
+        """The largest size that the traced calls explain."""
+
+    @property
+    def size(self) -> int:
+        return os.fstat(self.descriptor).st_size
+
+    @property
+    def extended_by_others(self) -> bool:
+        """Whether an untraced process, such as a sidecar, has added data that truncating would destroy."""
+        return self.size > self.max_size
+
+
+class UndoLog:
+    def __init__(self) -> None:
+        self.latest = 0
+        """The number of the newest entry."""
+        self._files: dict[Inode, _File] = {}
+        self._bytes = 0
+        self._promised_sizes: dict[Inode, int] = {}
+
+    def __bool__(self) -> bool:
+        return bool(self._files)
+
+    def files(self) -> list[tuple[Inode, str, str]]:
+        """Those with entries: the inode, the container's path, and a path that the tracer can reach."""
+        return [(inode, file.path, f"/proc/self/fd/{file.descriptor}") for inode, file in self._files.items()]
+
+    def record(self, inode: Inode, write: Write) -> Entry | None:
+        """Call it before the write happens. Returns None if the write is kept at once.
+
+        Raises OSError, after which the caller must `keep` the file.
+        """
+        if inode in self._files and self._files[inode].extended_by_others:
+            self.keep(inode)
+        is_new = inode not in self._files
+        if is_new:
+            self._files[inode] = _File(write.file)
+        file = self._files[inode]
+        if inode_of(file.descriptor) != inode:
+            raise OSError("another thread has replaced the descriptor")
+
+        size = file.size
+        offset = size if write.offset is None else write.offset
+        overwritten = max(0, min(write.length, size - offset))
+        is_durable = is_new and syncs_every_write(file.descriptor)
+        if is_durable or overwritten > MAX_BYTES or size < self._promised_sizes.get(inode, 0):
+            self.keep(inode)
+            return None
+        self._promised_sizes.pop(inode, None)
+
+        if write.offset is None:
+            file.max_size += write.length  # Another thread's append may still be under way.
+        file.max_size = max(file.max_size, offset + write.length)
+        replaced = os.pread(file.descriptor, overwritten, offset) if overwritten else b""
+        self.latest += 1
+        entry = Entry(inode, self.latest, range(offset, offset + write.length), replaced, size)
+        file.entries.append(entry)
+        self._bytes += len(replaced) + _ENTRY_BYTES
+
+        while self._bytes > MAX_BYTES or len(self._files) > MAX_FILES:
+            number, oldest = min((each.entries[0].number, key) for key, each in self._files.items())
+            self.keep(oldest, number)
+        return entry
+
+    def shorten(self, entry: Entry, written: int) -> None:
+        """The call wrote less than it asked for, as most copies do. Raises OSError."""
+        entry.length = written
+        if file := self._files.get(entry.inode):
+            file.max_size = min(file.max_size, file.size)
+
+    def allow_size(self, inode: Inode, size: int) -> None:
+        """The file is about to grow without a write. Undoing an earlier write takes that back too."""
+        if file := self._files.get(inode):
+            file.max_size = max(file.max_size, size)
+
+    def promise(self, inode: Inode, write: Write) -> None:
+        """Keeps a synchronous write that happens at some time after its call. Until the file has reached
+        its end, later writes are kept too: undoing them would cut it off. Raises OSError."""
+        self.keep(inode)
+        promised = self._promised_sizes.pop(inode, 0)
+        offset = max(promised, os.stat(write.file.link).st_size) if write.offset is None else write.offset
+        self._promised_sizes[inode] = max(promised, offset + write.length)
+        if len(self._promised_sizes) > _MAX_PROMISES:
+            del self._promised_sizes[next(iter(self._promised_sizes))]
+
+    def start_over(self, inode: Inode) -> None:
+        """The file is cut, or changed in another way to which its entries no longer fit."""
+        self.keep(inode)
+        self._promised_sizes.pop(inode, None)
+
+    def keep(self, inode: Inode, up_to: int | None = None) -> None:
+        """Counts the file's writes as durable: all of them, or those up to this number."""
+        file = self._files.get(inode)
+        if file is None:
+            return
+        while file.entries and (up_to is None or file.entries[0].number <= up_to):
+            self._bytes -= len(file.entries.popleft().replaced) + _ENTRY_BYTES
+        if not file.entries:
+            os.close(self._files.pop(inode).descriptor)
+
+    def keep_part(self, inode: Inode, part: range) -> None:
+        """Counts these bytes as durable, with every write whose undoing would reach them. Raises OSError."""
+        file = self._files.get(inode)
+        if file is None:
+            return
+        start, stop = part.start, part.stop
+        remaining: deque[Entry] = deque()
+        for entry in reversed(file.entries):
+            overlaps = entry.offset < stop and start < entry.end
+            extends_to_it = entry.size_before < min(entry.end, stop)
+            if overlaps or extends_to_it:
+                start, stop = min(start, entry.offset), max(stop, entry.end)
+                self._bytes -= len(entry.replaced) + _ENTRY_BYTES
+            else:
+                remaining.appendleft(entry)
+        file.entries = remaining
+
+        durable_size = min(stop, file.size)
+        for entry in remaining:
+            entry.size_before = max(entry.size_before, durable_size)
+        if not remaining:
+            self.keep(inode)
+
+    def keep_all(self) -> None:
+        for inode in list(self._files):
+            self.keep(inode)
+
+    def undo(self) -> list[Loss]:
+        losses = []
+        for file in self._files.values():
+            with suppress(OSError):
+                if lost := _undo(file):
+                    offset = min(entry.offset for entry in lost)
+                    losses.append(Loss(file.path, offset, len(lost), sum(entry.length for entry in lost)))
+        self.keep_all()
+        return losses
+
+
+def _undo(file: _File) -> list[Entry]:
+    """Returns the entries that had changed something."""
+    if not os.fstat(file.descriptor).st_nlink or file.extended_by_others:
+        return []
+    lost = []
+    final_size = file.size
+    for entry in reversed(file.entries):
+        # A call that the crash interrupted has not said how much it wrote.
+        entry.length = max(0, min(entry.length, final_size - entry.offset))
+        replaced = entry.replaced[: entry.length]
+        overwrote = bool(replaced) and os.pread(file.descriptor, len(replaced), entry.offset) != replaced
+        if overwrote:
+            os.pwrite(file.descriptor, replaced, entry.offset)
+        if file.size > entry.size_before:
+            os.ftruncate(file.descriptor, entry.size_before)
+        if overwrote or (entry.length and entry.end > entry.size_before):
+            lost.append(entry)
+    return lost
