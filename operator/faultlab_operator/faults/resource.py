@@ -9,6 +9,7 @@ from typing import Annotated, Any, ClassVar, Final, Literal
 from pydantic import Field, GetJsonSchemaHandler
 from pydantic_core import core_schema
 
+from faultlab.contract.power_failure import PowerFailure
 from faultlab.contract.run import CutEdge
 from faultlab_operator.common.formatting import with_containers
 from faultlab_operator.common.workloads import few
@@ -501,6 +502,11 @@ class FaultResource(Resource):
     def refutation(self) -> str:
         """A finding that shows for good that the fault missed, whatever was proven before; usually empty."""
         return ""
+
+    @property
+    def power_failures(self) -> tuple[PowerFailure, ...]:
+        """What each target lost; empty unless the fault drops unsynced writes."""
+        return ()
 
     @property
     def scenario(self) -> Owner | None:

@@ -18,6 +18,7 @@ from faultlab_operator.judge.doubts import ABORTED, IDLE_LINKS, IDLE_TARGET, Rea
 from faultlab_operator.judge.expectations import check_expectations, is_proof
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
+from faultlab_operator.judge.power_failures import unfollowed_writes
 from faultlab_operator.judge.replaced_pods import unrecovered
 from faultlab_operator.judge.steady.catalog import OF_PODS, RECOVERED, STEADY, check_of
 from faultlab_operator.judge.steady.unready import unready_doubts
@@ -53,6 +54,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     doubts = (
         *invalidity_reasons(measured, subject),
         *idle_target_doubts(record),
+        *unfollowed_writes(record, checks),
         *subject.doubts(),
         *unready_doubts(record, subject.unready),
     )

@@ -10,6 +10,7 @@ from faultlab_operator.judge.lesson.compose import compose, without_onsets
 from faultlab_operator.judge.lesson.figures import ranked
 from faultlab_operator.judge.lesson.happened import occurred
 from faultlab_operator.judge.measurements import Measurements
+from faultlab_operator.judge.power_failures import power_failure_tables
 from faultlab_operator.judge.prevention import prevention_notes
 from faultlab_operator.judge.reachability import leader_title
 from faultlab_operator.judge.replaced_pods import replacement_tables
@@ -38,6 +39,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         headline = tuple(filter(None, (lesson.cause, lesson.happened)))
 
     own_tables = [table for section in sections for table in section.tables]
+    own_tables += power_failure_tables(record)
     elections, times = measured.elections, subject.times
     cpu = cpu_by_period(subject.steady_state)
     return VerdictDocument(

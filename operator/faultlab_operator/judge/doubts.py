@@ -303,6 +303,14 @@ NEW_USERS_REFUSED: Final = Doubt(
 
 # Could the checks have seen the damage?
 
+WRITES_NOT_FOLLOWED: Final = Doubt(
+    name="writesNotFollowed",
+    condition="`loseUnsynced` could follow none of the files of a pod, and no check found damage.",
+    words="{fault} could not lose anything on {pods}, because the lab cannot follow the writes to {files}: "
+    "{remedy}",
+    remedy="let the store use ordinary writes instead of mapped files or io_uring, if it has such a setting",
+    invalidates=True,
+)
 NEVER_SERVED: Final = Doubt(
     name="neverServed",
     condition="Every request for an endpoint failed, before the fault as well as during it.",

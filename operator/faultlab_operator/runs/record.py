@@ -225,12 +225,26 @@ def write_record(directory: Path, record: RunRecord) -> None:
 
 
 def without_secrets(record: RunRecord, secrets: Secrets) -> RunRecord:
-    """Returns the record with its specs and reasons masked."""
+    """Returns the record with its specs, reasons and names of files masked."""
     return msgspec.structs.replace(
         record,
         spec=secrets.masked(record.spec),
-        faults=tuple(msgspec.structs.replace(each, spec=secrets.masked(each.spec)) for each in record.faults),
+        faults=tuple(_fault_without_secrets(each, secrets) for each in record.faults),
         reasons=tuple(dict.fromkeys(map(secrets.masker.mask, record.reasons))),
+    )
+
+
+def _fault_without_secrets(fault: FaultRecord, secrets: Secrets) -> FaultRecord:
+    replace, mask = msgspec.structs.replace, secrets.masker.mask
+    fault = replace(fault, spec=secrets.masked(fault.spec))
+    if not any(each.unfollowed for each in fault.power_failures):
+        return fault
+    failures = []
+    for each in fault.power_failures:
+        files = tuple(replace(file, path=mask(file.path)) for file in each.unfollowed)
+        failures.append(replace(each, unfollowed=files))
+    return replace(
+        fault, power_failures=tuple(failures), measured=mask(fault.measured), message=mask(fault.message)
     )
 
 

@@ -166,6 +166,7 @@ def _record(fault: FaultResource) -> FaultRecord:
         kept_down=getattr(fault.spec, "down_until_heal", True),
         restart_cause=fault.spec.restart_cause,
         measured=status.measured or "",
+        power_failures=fault.power_failures,
         gaps=tuple(FaultGap(gap.number, gap.started_at, gap.ended_at) for gap in status.gaps),
         leader=status.leader_at_injection,
         spec=fault.spec.wire(),

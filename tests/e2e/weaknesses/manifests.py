@@ -92,6 +92,21 @@ def redis(
     )
 
 
+def journal(weakness: str) -> list[Document]:
+    """The store of `journal.py`, in the place of a Redis."""
+    main = container(
+        "store", PYTHON, "python", "/code/journal.py",
+        env=[{"name": "WEAKNESS", "value": weakness}],
+        ports=[{"name": "redis", "containerPort": 6379}],
+        readinessProbe={"tcpSocket": {"port": "redis"}, "periodSeconds": 1},
+        volumeMounts=[{"name": "data", "mountPath": "/data"}, {"name": "code", "mountPath": "/code"}],
+    )  # fmt: skip
+    data = {"journal.py": (FOLDER / "journal.py").read_text()}
+    source = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "journal"}, "data": data}
+    volumes = [{"name": "data", "emptyDir": {}}, {"name": "code", "configMap": {"name": "journal"}}]
+    return [source, *workload("cache", 6379, [main], kind="StatefulSet", volumes=volumes)]
+
+
 def fault(kind: str, at: str = "1s", duration: str = "6s", **spec: Any) -> Document:
     return {"at": at, "fault": {"kind": kind, "spec": {**spec, "duration": duration}}}
 

@@ -4,7 +4,7 @@ weakness alone. That is usually in the system, and sometimes in the test: in its
 from collections.abc import Callable
 from typing import NamedTuple
 
-from .manifests import PYTHON, Document, app, fault, idler, of_service, of_store, redis
+from .manifests import PYTHON, Document, app, fault, idler, journal, of_service, of_store, redis
 from tests.support.programs import REDIS
 
 FEW_ERRORS = {"check": "errorRate", "during": "fault", "atMost": "0.05"}
@@ -17,6 +17,10 @@ ONE_WEB = {**WEB, "mode": "one"}
 PAUSE_STOCK = fault("ProcessFault", target=STOCK, action="pause")
 KILL_STOCK = fault("ProcessFault", target=STOCK, action="kill")
 KILL_CACHE = fault("ProcessFault", target=CACHE, action="kill")
+POWER_FAILURE = (
+    fault("DiskFault", duration="10s", target=CACHE, action={"loseUnsynced": True}, path="/data"),
+    fault("ProcessFault", "4s", "7s", target=CACHE, action="kill", restartAfter="500ms"),
+)
 PROXY = (idler("proxy", PYTHON, 15001),)
 LOG_SHIPPER = [idler("logs", PYTHON, 2020, restartPolicy="Always")]
 APPENDS = {"mix": {"read": 20, "write": 0, "append": 80}}
@@ -158,9 +162,17 @@ def no_fsync(weak: bool) -> Document:
     systems = redis(
         *DURABLE, "--appendfsync", "no" if weak else "always", kind="StatefulSet", initContainers=sidecar
     )
-    unsynced = fault("DiskFault", duration="10s", target=CACHE, action={"loseUnsynced": True}, path="/data")
-    kill = fault("ProcessFault", "4s", "7s", target=CACHE, action="kill", restartAfter="500ms")
-    return of_store(systems, APPENDS, unsynced, kill)
+    return of_store(systems, APPENDS, *POWER_FAILURE)
+
+
+@row("^acknowledgedWritesKept")
+def msync_of_another_file(weak: bool) -> Document:
+    return of_store(journal("no-fsync" if weak else ""), APPENDS, *POWER_FAILURE)
+
+
+@row(r"cannot follow the writes to .*/data/journal \(mapped", "Inconclusive")
+def writes_through_a_mapping(weak: bool) -> Document:
+    return of_store(journal("mapped" if weak else ""), APPENDS, *POWER_FAILURE)
 
 
 def freeze_one_of_two(weak: bool, app: str) -> list[Document]:

@@ -14,6 +14,7 @@ from faultlab.contract.lesson import Damage, Figure, Lesson
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus, Weight
 from faultlab.contract.pod_traffic import FaultTraffic
+from faultlab.contract.power_failure import PowerFailure
 from faultlab.contract.replacement import Replacement
 
 Phase = Literal[
@@ -185,6 +186,8 @@ class FaultRecord(msgspec.Struct, frozen=True, rename="camel"):
     """Those that it acted on. None in runs of earlier releases."""
     replacement: Replacement | None = None
     """For a fault that replaces pods: which went, and which followed."""
+    power_failures: tuple[PowerFailure, ...] = ()
+    """For a DiskFault with `loseUnsynced`: what each pod lost. Empty in runs of earlier releases."""
 
     @property
     def onset(self) -> str | None:

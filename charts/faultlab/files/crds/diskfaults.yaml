@@ -902,6 +902,41 @@ spec:
                   type: object
                 maxItems: 128
                 type: array
+              droppedBytes:
+                type: integer
+                description: 'For loseUnsynced, after a crash: the unsynced bytes that all members lost.'
+                format: int64
+              unfollowed:
+                default: []
+                description: 'For loseUnsynced: the first 8 files of each member whose writes the lab
+                  cannot follow.'
+                items:
+                  description: A file that loseUnsynced left alone, because the lab cannot see its writes
+                    or its syncs.
+                  properties:
+                    member:
+                      description: The member whose file it is.
+                      maxLength: 63
+                      type: string
+                    path:
+                      description: The file's path.
+                      maxLength: 255
+                      type: string
+                    reason:
+                      description: The file has a writable shared mapping, io_uring may write or sync
+                        it, or the agent may not read it.
+                      enum:
+                      - mapped
+                      - ioUring
+                      - unreadable
+                      type: string
+                  required:
+                  - member
+                  - path
+                  - reason
+                  type: object
+                maxItems: 128
+                type: array
             type: object
         required:
         - spec

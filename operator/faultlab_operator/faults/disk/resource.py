@@ -6,7 +6,8 @@ from typing import Annotated, ClassVar, Final, Literal
 from msgspec.structs import asdict
 from pydantic import Field
 
-from faultlab_chaos.contract.wire import MAX_DAMAGE, InjectionState
+from faultlab.contract.power_failure import FileLeftAlone, PowerFailure
+from faultlab_chaos.contract.wire import MAX_DAMAGE, MAX_UNFOLLOWED, InjectionState, UnfollowedReason
 from faultlab_operator.common.formatting import counted
 from faultlab_operator.faults.resource import CHOSEN, FaultResource
 from faultlab_operator.faults.traced.counters import TOLERANCE, CountedFault, CountedStatus
@@ -15,6 +16,7 @@ from faultlab_operator.resources.base import Column, Model, Rule, ShownName, wor
 from faultlab_operator.resources.duration import Duration, cel_pattern
 
 TOLERANCE_MS: Final = 2
+MAX_LISTED_FILES: Final = 128
 
 CallName = Literal["fsync", "write", "read"]
 FilePattern = Annotated[
@@ -128,6 +130,17 @@ class FileDamage(Model):
     lost_bytes: int | None = Field(default=None, description="How many bytes of unsynced writes were lost.")
 
 
+class UnfollowedFile(Model):
+    """A file that loseUnsynced left alone, because the lab cannot see its writes or its syncs."""
+
+    member: ShownName = Field(description="The member whose file it is.")
+    path: str = Field(max_length=255, description="The file's path.")
+    reason: UnfollowedReason = Field(
+        description="The file has a writable shared mapping, io_uring may write or sync it, or the agent "
+        "may not read it."
+    )
+
+
 class DiskFaultStatus(CountedStatus):
     """The affected members, the measurements and the lasting damage."""
 
@@ -136,6 +149,18 @@ class DiskFaultStatus(CountedStatus):
         max_length=MAX_DAMAGE,
         description=f"The first {MAX_DAMAGE} changes to files that remain after the heal.",
     )
+    dropped_bytes: int | None = Field(
+        default=None, description="For loseUnsynced, after a crash: the unsynced bytes that all members lost."
+    )
+    unfollowed: list[UnfollowedFile] = Field(
+        default_factory=list,
+        max_length=MAX_LISTED_FILES,
+        description=f"For loseUnsynced: the first {MAX_UNFOLLOWED} files of each member whose writes the lab "
+        "cannot follow.",
+    )
+
+    def unfollowed_of(self, member: str) -> list[UnfollowedFile]:
+        return [each for each in self.unfollowed if each.member == member]
 
     def record(self, state: InjectionState) -> None:
         super().record(state)
@@ -143,6 +168,14 @@ class DiskFaultStatus(CountedStatus):
         listed = sum((each.member, each.series) == (member, series) for each in self.damage)
         new = [FileDamage(member=member, series=series, **asdict(each)) for each in state.damage[listed:]]
         self.damage = [*self.damage, *new][:MAX_DAMAGE]
+
+        if any(each.counters.get("crashes") for each in self.measurements):
+            self.dropped_bytes = int(sum(each.counters.get("lostBytes", 0) for each in self.measurements))
+        for file in state.unfollowed:
+            known = [each.path for each in self.unfollowed_of(member)]
+            has_room = len(known) < MAX_UNFOLLOWED and len(self.unfollowed) < MAX_LISTED_FILES
+            if has_room and file.path not in known:
+                self.unfollowed = [*self.unfollowed, UnfollowedFile(member=member, **asdict(file))]
 
 
 class DiskFault(CountedFault):
@@ -155,6 +188,34 @@ class DiskFault(CountedFault):
 
     spec: DiskFaultSpec
     status: DiskFaultStatus = Field(default_factory=DiskFaultStatus)
+
+    @property
+    def power_failures(self) -> tuple[PowerFailure, ...]:
+        if not self.spec.action.lose_unsynced:
+            return ()
+        return tuple(map(self._power_failure, sorted({each.member for each in self.status.measurements})))
+
+    def _power_failure(self, member: str) -> PowerFailure:
+        totals = self.status.totals(member)
+        # What a container writes after its restart does not make up for the crash before it.
+        followed = totals["followedCrashes" if totals["crashes"] else "followedFiles"]
+        return PowerFailure(
+            pod=member,
+            crashes=int(totals["crashes"]),
+            dropped_writes=int(totals["lostWrites"]),
+            dropped_bytes=int(totals["lostBytes"]),
+            followed_none=bool(totals["unfollowedFiles"]) and not followed,
+            unfollowed=tuple(
+                FileLeftAlone(each.path, each.reason) for each in self.status.unfollowed_of(member)
+            ),
+        )
+
+    def describe(self, member: str) -> str:
+        files = self.status.unfollowed_of(member)
+        if not files:
+            return super().describe(member)
+        others = " and other files" if len(files) > 1 else ""
+        return f"{super().describe(member)}, but the lab cannot follow the writes to {files[0].path}{others}"
 
     def summarize(self, totals: Mapping[str, float]) -> str:
         action = self.spec.action

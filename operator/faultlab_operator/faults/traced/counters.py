@@ -64,6 +64,10 @@ class CountedFault(FaultResource):
     def refutation(self) -> str:
         return self.status.still_serving.in_words() if self.status.still_serving else ""
 
+    def describe(self, member: str) -> str:
+        """What was measured on one member, for `status.measured`."""
+        return self.summarize(self.status.totals(member))
+
     def summarize(self, totals: Mapping[str, float]) -> str:
         """Describes the totals of one member."""
         raise NotImplementedError
@@ -117,7 +121,5 @@ async def _collect(
     for state in (*ended, *states):
         status.record(state)
     measured = sorted({each.member for each in status.measurements})
-    status.measured = (
-        "; ".join(f"{name}: {fault.summarize(status.totals(name))}" for name in measured)[:1024] or None
-    )
+    status.measured = "; ".join(f"{name}: {fault.describe(name)}" for name in measured)[:1024] or None
     return states, ended

@@ -5,14 +5,16 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from faultlab.contract.power_failure import FileLeftAlone, PowerFailure
 from faultlab_chaos.agent.containers import ContainerFinder
-from faultlab_chaos.contract.wire import Damage, InjectionsStatus, InjectionState, Trigger
+from faultlab_chaos.contract.wire import Damage, InjectionsStatus, InjectionState, Trigger, UnfollowedFile
 from faultlab_chaos.injectors import INJECTORS
 from faultlab_operator.core import Key
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import Proof, Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.pods import located
+from faultlab_operator.scenario.observation import see_fault
 
 
 def scope(**limits: str) -> Scope:
@@ -138,3 +140,36 @@ def test_bits_outside_the_pods_own_volumes_are_refused(path: str) -> None:
 def test_memory_stress_without_a_limit_is_refused() -> None:
     with pytest.raises(Refusal, match="no memory limit"):
         Case({"memory": {"percent": 50}}, scope())
+
+
+async def test_a_power_failure_reports_its_bytes_and_names_each_unfollowed_file_once() -> None:
+    case = Case({"action": {"loseUnsynced": True}})
+    counters = {"crashes": 1, "followedCrashes": 1, "lostWrites": 2, "lostBytes": 70, "unfollowedFiles": 6}
+    for series, first in ((1, 0), (1, 0), (2, 4)):
+        files = tuple(UnfollowedFile(f"/data/{number}", "mapped") for number in range(first, first + 6))
+        await case.prove(series=series, counters=counters, unfollowed=files)
+    status, named = case.fault.status, [f"/data/{number}" for number in range(8)]
+    assert (status.dropped_bytes, [each.path for each in status.unfollowed]) == (140, named)
+    assert status.measured.endswith("but the lab cannot follow the writes to /data/0 and other files")
+    left_alone = tuple(FileLeftAlone(path, "mapped") for path in named)
+    assert see_fault(case.fault).record.power_failures == (
+        PowerFailure("demo-0", 2, 4, 140, False, left_alone),
+    )
+
+
+@pytest.mark.parametrize(
+    ("counters", "followed_none"),
+    [
+        ({"unfollowedFiles": 1}, True),
+        ({"unfollowedFiles": 1, "followedFiles": 1}, False),
+        ({"unfollowedFiles": 1, "followedFiles": 1, "crashes": 1}, True),
+        ({"writes": 9, "crashes": 1}, False),
+    ],
+    ids=["only mapped", "also written", "written only after the crash", "earlier agent"],
+)
+async def test_a_power_failure_followed_none_if_no_crash_could_lose_anything(
+    counters: dict[str, float], followed_none: bool
+) -> None:
+    case = Case({"action": {"loseUnsynced": True}})
+    await case.prove(counters=counters)
+    assert [each.followed_none for each in case.fault.power_failures] == [followed_none]

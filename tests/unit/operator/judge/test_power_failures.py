@@ -1,0 +1,69 @@
+"""A power failure that could not have lost anything proves nothing, and any other keeps its verdict."""
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from faultlab.contract.lesson import Damage
+from faultlab.contract.power_failure import FileLeftAlone, PowerFailure
+from faultlab.contract.run import CheckRecord
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.power_failures import unfollowed_writes
+from faultlab_operator.report.page import render_report
+
+from tests.unit.operator.judge.service_run import BEGINS, HEALED, OK, REFUSED, between, service_run
+from tests.unit.operator.judge.short_run import judged
+
+ERRORS = '{check: errorRate, during: fault, atMost: "0.01"}'
+ERRORS_EXPECTED = '{anomaly: errorRateTooHigh, during: fault, atMost: "0.01"}'
+SOUND, BROKEN = (lambda *_: OK), between(BEGINS, HEALED, REFUSED)
+INDEX = (FileLeftAlone("/data/<b>{remedy}[red]", "mapped"),)
+SYNCED = PowerFailure("cache-0", crashes=1, unfollowed=INDEX)
+MAPPED = PowerFailure("cache-1", crashes=1, followed_none=True, unfollowed=INDEX)
+
+
+def run_with(failures, service=SOUND, expect=ERRORS, **fields):
+    run = service_run(service, expect)
+    fault = replace(run.record.faults[0], power_failures=failures, **fields)
+    run.record = replace(run.record, faults=(fault,))
+    return run
+
+
+@pytest.mark.parametrize(
+    ("failures", "service", "expect", "verdict"),
+    [
+        ((), SOUND, ERRORS, "Pass"),
+        ((SYNCED,), SOUND, ERRORS, "Pass"),
+        ((SYNCED, MAPPED), SOUND, ERRORS, "Inconclusive"),
+        ((MAPPED,), BROKEN, ERRORS, "Fail"),
+        ((MAPPED,), SOUND, ERRORS_EXPECTED, "Inconclusive"),
+    ],
+    ids=["stored run", "synced all", "one pod only maps", "damage shown", "anomaly could not occur"],
+)
+@pytest.mark.slow
+def test_only_a_pod_without_a_followed_file_spoils_a_run(tmp_path: Path, failures, service, expect, verdict):
+    document = judged(run_with(failures, service, expect), tmp_path)
+    assert document.verdict == verdict
+    assert document.doubts == (("writesNotFollowed",) if verdict == "Inconclusive" else ())
+
+
+@pytest.mark.parametrize(("check", "stands"), [("acknowledgedWritesKept", True), ("errorRate", False)])
+def test_an_expected_loss_stands_and_expected_errors_show_no_loss(check: str, stands: bool) -> None:
+    shown = CheckRecord(check, "pass", 1, 0.0, check=check, anomaly="it", damage=Damage(1, "count", "it"))
+    assert bool(unfollowed_writes(run_with((MAPPED,)).record, [shown])) != stands
+
+
+@pytest.mark.slow
+def test_verdict_and_report_have_the_bytes_and_the_files_as_masked_text(tmp_path: Path) -> None:
+    secret = FileLeftAlone("/data/token=hunter2hunter2", "ioUring")
+    failures = PowerFailure("cache-0", 1, 12, 34567), replace(MAPPED, unfollowed=(*INDEX, secret))
+    document = judged(run_with(failures, measured=f"cannot follow {secret.path}"), tmp_path)
+    assert "cache-1" in document.reasons[0]
+    assert "/data/<b>{remedy}[red] (mapped into memory)" in document.reasons[0]
+    assert document.faults[0].power_failures[0].dropped_bytes == 34567
+    assert "hunter2" not in repr(document)
+    page = render_report(load_run(tmp_path), document)
+    assert "34,567" in page
+    assert "/data/&lt;b&gt;{remedy}[red]" in page
+    assert "/data/<b>" not in page
