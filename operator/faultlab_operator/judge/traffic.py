@@ -1,5 +1,6 @@
 """Doubts a run whose faults met no traffic. Pure."""
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
@@ -65,7 +66,7 @@ def _idle_pods(traffic: FaultTraffic) -> Reason:
         went = _some([f"{pod.pod} ({percent(pod.share or 0)})" for pod in busiest])
         change = "Write `mode: busiest` in the target, or give the load more connections"
     else:
-        went = _some([pod.pod for pod in traffic.pods if pod.share]) or "none of the system's pods"
+        went = _pods_with_work(traffic)
         change = "Send requests that need the target, or choose another one"
     carried = "only keep-alives or scrapes" if _has_chatter(targets) else "no traffic"
     pods = names(few([pod.pod for pod in targets]))
@@ -73,8 +74,13 @@ def _idle_pods(traffic: FaultTraffic) -> Reason:
 
 
 def _idle_links(traffic: FaultTraffic) -> Reason:
-    went = _some([pod.pod for pod in traffic.pods if pod.share]) or "none of the system's pods"
-    return doubts.IDLE_LINKS.about(fault=traffic.fault, went=went)
+    return doubts.IDLE_LINKS.about(fault=traffic.fault, went=_pods_with_work(traffic))
+
+
+def _pods_with_work(traffic: FaultTraffic) -> str:
+    """The busiest first."""
+    work = Counter({pod.pod: pod.work_before + pod.work_during for pod in traffic.pods})
+    return _some([name for name, count in work.most_common() if count]) or "none of the system's pods"
 
 
 def _has_chatter(pods: Sequence[PodTraffic]) -> bool:

@@ -8,8 +8,9 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.metering.sampler import TrafficSampler
+from faultlab_operator.faults.metering.sampler import TrafficSampler, pod_of
 from faultlab_operator.faults.metering.survey import Survey
+from faultlab_operator.faults.metering.traces import Pod
 from faultlab_operator.services import Services
 
 MEASURE_S: Final = 2.0
@@ -26,10 +27,10 @@ async def by_traffic(services: Services, agents: Agents, scope: Scope) -> list[s
 
 
 async def _measure(services: Services, agents: Agents, scope: Scope) -> list[str]:
-    def pods() -> Iterator[tuple[Object, str]]:
+    def pods() -> Iterator[tuple[Object, Pod]]:
         for name in scope.members:
             if (pod := services.cache.get("Pod", scope.system.namespace, name)) is not None:
-                yield pod, scope.workloads.get(name, scope.system.name)
+                yield pod_of(pod, scope.workloads.get(name, scope.system.name))
 
     sampler = TrafficSampler(agents, pods)
     await sampler.sample()

@@ -30,10 +30,15 @@ LONGEST_INTERVAL_S: Final = 4.0
 TIMEOUT_MS: Final = 3000
 
 
-class TrafficSampler:
-    """Samples from `start` until `close`. `pods` returns the pods as they are now, each with its group."""
+def pod_of(obj: Object, group: str, *, is_polled: bool = False) -> tuple[Object, Pod]:
+    metadata = obj["metadata"]
+    return obj, Pod(metadata["name"], metadata.get("uid", ""), addresses_of(obj), group, is_polled)
 
-    def __init__(self, agents: Agents | None, pods: Callable[[], Iterable[tuple[Object, str]]]) -> None:
+
+class TrafficSampler:
+    """Samples from `start` until `close`. `pods` returns the pods as they are now, through `pod_of`."""
+
+    def __init__(self, agents: Agents | None, pods: Callable[[], Iterable[tuple[Object, Pod]]]) -> None:
         self.traces = Traces()
         self._agents = agents
         self._pods = pods
@@ -54,12 +59,10 @@ class TrafficSampler:
         """Reads all meters once, and returns the number of pods."""
         pods: list[Pod] = []
         on_node: defaultdict[str, list[PodRef]] = defaultdict(list)
-        for obj, group in self._pods():
+        for obj, pod in self._pods():
             if protection(obj):
                 continue
-            pods.append(
-                Pod(obj["metadata"]["name"], obj["metadata"].get("uid", ""), addresses_of(obj), group)
-            )
+            pods.append(pod)
             if (at := located_network(obj)) is not None:
                 on_node[at.node].append(at.ref)
         answers = await asyncio.gather(*(self._read(node, refs) for node, refs in on_node.items()))

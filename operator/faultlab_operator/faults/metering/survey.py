@@ -153,12 +153,7 @@ class Survey:
     def _streams(self, trace: Trace, fault: Span) -> Iterator[Stream]:
         """Those that had a message between the load's start and the fault's end, without probes."""
         times = self._times(trace, fault)
-        from_node = [
-            each for key, flow in trace.flows.items() if key.address == NODE for each in flow.values()
-        ]
-        only_probes = not self._node_relays and (
-            self._load is None or not chatter.exceeds_probes(from_node, times)
-        )
+        only_probes = self._node_only_probes(trace, times)
         for key, flow in trace.flows.items():
             if key.address == NODE and only_probes:
                 continue
@@ -169,6 +164,14 @@ class Survey:
             for shape, series in flow.items():
                 if series.count(times.loaded) and not (shape.size == CONNECT and has_payload):
                     yield Stream(key.address, series, self._nature(trace, key, shape, fault))
+
+    def _node_only_probes(self, trace: Trace, times: Times) -> bool:
+        """Whether all that came from the pod's node is the kubelet's or the operator's."""
+        if self._load is None or trace.pod.is_polled:
+            return True
+        flows = [flow for key, flow in trace.flows.items() if key.address == NODE]
+        from_node = [series for flow in flows for series in flow.values()]
+        return not (self._node_relays or chatter.exceeds_probes(from_node, times))
 
     def _nature(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Nature:
         series, times = trace.flows[key][shape], self._times(trace, fault)

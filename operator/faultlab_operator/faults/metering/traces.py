@@ -22,6 +22,8 @@ class Pod(NamedTuple):
     addresses: tuple[str, ...]
     group: str
     """Pods of one group are replicas of each other. Empty for a load."""
+    is_polled: bool = False
+    """The operator asks it for its state, as it does with the members of a store."""
 
     @property
     def is_load(self) -> bool:
@@ -43,10 +45,11 @@ class Shape(NamedTuple):
     size: int
 
     def resembles(self, other: "Shape") -> bool:
-        """A counter or a time in a message changes its size a little."""
+        """A counter or a time in a message changes its size a little, and a page of figures has many."""
         if min(self.size, other.size) <= 0:
             return self == other
-        return self.sent == other.sent and abs(self.size - other.size) <= 1 + self.size // 20
+        tolerance = 1 + self.size // (8 if self.size >= 1000 else 20)
+        return self.sent == other.sent and abs(self.size - other.size) <= tolerance
 
 
 Flow = dict[Shape, Series]

@@ -9,8 +9,9 @@ from faultlab.contract.run import FaultRecord
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
-from faultlab_operator.faults.metering.sampler import TrafficSampler
+from faultlab_operator.faults.metering.sampler import TrafficSampler, pod_of
 from faultlab_operator.faults.metering.survey import Survey
+from faultlab_operator.faults.metering.traces import Pod
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.scenario.manifests import fault_name, load_name
 from faultlab_operator.scenario.nemesis.plan import Scripted, planned_faults
@@ -37,6 +38,7 @@ class RunTraffic:
         self._systems = systems
         self._groups = {load_pod_name(load_name(scenario)): ""}
         """By the name of each pod that has been part of the run: one that terminates may still serve."""
+        self._of_stores: set[str] = set()
         self._sampler = TrafficSampler(agents, self._grouped_pods)
         self._ranked: list[Key] = []
         self._waits_since_s: float | None = None
@@ -91,15 +93,18 @@ class RunTraffic:
                 entries[fault_name(self._scenario.metadata.name, index)] = entry
         return entries
 
-    def _grouped_pods(self) -> Iterator[tuple[Object, str]]:
+    def _grouped_pods(self) -> Iterator[tuple[Object, Pod]]:
         """All members of a store replicate to each other. In a service, only the pods of one workload do."""
         for key, manifest in self._systems.items():
             topology = SYSTEMS[key.kind].topology
             is_service = (manifest.get("spec") or {}).get("speaks") in SERVICE_PROTOCOLS
             workloads = topology.workloads(manifest) if is_service else {}
             for name in topology.members(manifest):
-                own = workloads[name].name if name in workloads else name
-                self._groups[name] = own if is_service else key.name
+                if is_service:
+                    self._groups[name] = workloads[name].name if name in workloads else name
+                else:
+                    self._groups[name] = key.name
+                    self._of_stores.add(name)
         for name, group in self._groups.items():
             if (pod := self._services.cache.get("Pod", self._scenario.metadata.namespace, name)) is not None:
-                yield pod, group
+                yield pod_of(pod, group, is_polled=name in self._of_stores)

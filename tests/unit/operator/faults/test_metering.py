@@ -156,6 +156,13 @@ def test_a_run_does_not_wait_for_plain_work(case):
     assert (survey.of_fault(fault, 0).met, waited_s) == ("work", 0.5)
 
 
+def test_the_operators_polling_of_a_store_is_left_out_however_it_varies():
+    def polled(_time_s, pod, reading):
+        return pod._replace(is_polled=True), reading
+
+    assert met([work(NODE, "db-0", 0.1)], fault_on("db-0"), alter=polled) == "nothing"
+
+
 def test_one_busy_target_is_enough():
     assert met([], fault_on("web-0", "web-1")) == "work"
 

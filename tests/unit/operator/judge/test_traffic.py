@@ -44,7 +44,7 @@ def test_an_idle_target_rules_out_a_pass_and_the_verdict_says_where_the_traffic_
 def test_an_idle_workload_needs_other_requests_and_not_another_pod(tmp_path):
     cache = PodTraffic("cache-0", "cache", True, 0, 0, 0, 0, None)
     (reason,) = verdict_of(tmp_path, replace(NOTHING, pods=(cache, *PODS[:3]))).reasons
-    assert "went to db-0, web-0 and web-1. Send requests that need the target" in reason
+    assert "went to web-1, web-0 and db-0. Send requests that need the target" in reason
 
 
 def test_idle_links_rule_out_a_pass(tmp_path):
