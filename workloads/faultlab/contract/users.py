@@ -15,6 +15,8 @@ TASK: Final = "TASK"
 """In place of a method, for an operation that stands for a task because no request is known."""
 USER_STOPPED: Final = "timeout: no answer when its user was stopped"
 """The error of a request that was open when a shape took its user away: the answer might still have come."""
+UNCLASSIFIED: Final = "unclassified: "
+"""How the error of a request begins if the load cannot tell its kind. The judge files it as `rejected`."""
 ENDING_LIMIT_S: Final = 30
 """How long the end of a load waits for the listeners of its Locust file."""
 

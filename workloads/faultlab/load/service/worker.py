@@ -12,6 +12,7 @@ from faultlab.contract.users import TASK, USER_STOPPED, After, Raised
 from faultlab.history.events import EventType
 from faultlab.load.recorder import history_path, late_path
 from faultlab.load.service.ending import Ending
+from faultlab.load.service.error_kinds import status_in
 from faultlab.load.service.errors import explain
 from faultlab.load.service.exceptions import NO_ERRORS
 from faultlab.load.service.outcomes import failure, is_unanswered, rejection
@@ -172,6 +173,8 @@ class ServiceWorker(BaseWorker):
         outcome, error = failure(exception, status) if exception else _OK
         if outcome == "info":
             status = None  # Only its headers came.
+        elif exception and status is None:
+            status = status_in(exception)
         request.method, request.name = request_type, name
         self._has_requested = True
         self._record(request, end_ns, outcome, status, member, error)
@@ -275,8 +278,10 @@ class ServiceWorker(BaseWorker):
             outcome, text = failure(error, None)
             request = Request(TASK, name, user, min(user.active_ns or now_ns, now_ns - 1))
             self._record(request, now_ns, outcome, error=text)
-        elif user.latest is None or not self.recorder.reject(user.latest, rejection(explained)):
-            self._record(Request(TASK, name, user, now_ns - 1), now_ns, "fail", error=rejection(explained))
+        else:
+            text = rejection(error, explained)
+            if user.latest is None or not self.recorder.reject(user.latest, text):
+                self._record(Request(TASK, name, user, now_ns - 1), now_ns, "fail", error=text)
         user.after = "failure"
         return entry
 

@@ -161,6 +161,47 @@ def test_a_plain_file_runs_as_it_is_and_its_requests_are_the_history(
     assert 0 <= len(service.paths) - len(everything) <= 4 * 3, "all but the rest of the last tasks"
 
 
+OTHER_CLIENTS = """
+    import xmlrpc.client
+
+    from locust import User, constant, task
+
+    class LinkError(Exception):
+        pass
+
+    class Caller(User):
+        wait_time = constant(600)
+
+        @task
+        def call(self):
+            errors = xmlrpc.client.ProtocolError("/", 503, "Busy", {}), "Deadline Exceeded", LinkError("E42")
+            for number, error in enumerate(errors):
+                self.environment.events.request.fire(
+                    request_type="RPC", name=number, response_time=1, response_length=0, exception=error
+                )
+            self.environment.events.request.fire(
+                request_type="RPC", name="last", response_time=1, response_length=0
+            )
+            raise LinkError("E43")
+"""
+
+
+def test_the_errors_of_other_clients_are_in_the_history_with_their_kind_and_status(
+    tmp_path: Path, unused_tcp_port: int
+) -> None:
+    with serving() as service:
+        config = _config(tmp_path, service.server_port, OTHER_CLIENTS, users=1)
+        with running(config, unused_tcp_port) as base:
+            wait_until(base, _at_least(3, "fail"))
+            requests = _requests(base)
+    assert {key: (only.error.partition(":")[0], only.result) for key, (only,) in requests.items()} == {
+        "RPC 0": ("status", 503),
+        "RPC 1": ("timeout", None),
+        "RPC 2": ("unclassified", None),
+        "RPC last": ("unclassified", None),
+    }
+
+
 def test_every_way_in_which_a_request_can_end_is_in_the_history(tmp_path: Path, unused_tcp_port: int) -> None:
     with serving() as service:
         config = _config(tmp_path, service.server_port, EVERY_OUTCOME)
