@@ -287,6 +287,16 @@ ENDPOINTS_ABANDONED: Final = Doubt(
     remedy="keep some users of each class until the load ends",
     invalidates=False,
 )
+ENDPOINT_SILENT: Final = Doubt(
+    name="endpointSilent",
+    condition="An endpoint was in steady use until a fault, and was never used again.",
+    words="{endpoint} was in steady use until the fault, and never again after {time}, although about "
+    "{due:,} more requests were due. Either the service stopped sending, or the Locust file stopped "
+    "asking. {remedy}",
+    remedy="If the file waits for messages, let it report a failed request when none comes in time; if they "
+    "only take longer to resume, lengthen settle",
+    invalidates=False,
+)
 
 # Would a new user have fared the same?
 

@@ -5,6 +5,7 @@ import math
 import re
 from collections import Counter
 from functools import lru_cache
+from itertools import pairwise
 from typing import NamedTuple
 
 from .files import Call, Fault, Run
@@ -60,6 +61,7 @@ def requests_in(run: Run, start: int, end: int, cutoff: int, *, is_fault: bool) 
             continue
         last = call.completion if answered and call.completion else {"type": "info", "error": "timeout"}
         kind, status = "" if last["type"] == "ok" else last["error"].split(":")[0], last.get("value")
+        kind = "rejected" if kind == "unclassified" else kind
         codes = [each.replace("x", ".") for each in failures]
         hung, failure = late or kind == "timeout", ""
         if kind == "rejected" and kind not in failures and (status or 0) >= 400:
@@ -161,6 +163,16 @@ def _slow(run: Run) -> int:
     return max(2 * usual, usual + 10**8)
 
 
+def _ends_of_silences(run: Run, fault: Fault, end: int) -> list[int]:
+    """When an endpoint was used again after 3 s or more; `end` if it never was."""
+    moments = {call.invoke.get("key"): [fault.end] for call in run.calls if call.start < fault.start}
+    for call in run.calls:
+        if fault.end < call.start < end:
+            moments.get(call.invoke.get("key"), []).append(call.start)
+    pairs = (pair for starts in moments.values() for pair in pairwise([*starts, end]))
+    return [later for earlier, later in pairs if later - earlier >= 3 * 10**9]
+
+
 @rule(r"^The service .* <time> after the fault ended")
 def recovery(run: Run, match: re.Match[str]) -> Values:
     """Trouble ends with a request that failed or was slow; low throughput with a second, or with the load."""
@@ -168,6 +180,7 @@ def recovery(run: Run, match: re.Match[str]) -> Values:
         end = min([load_end(run), *(each.start for each in run.faults if each.start > fault.end)])
         if match.string.endswith("than before."):
             yield from ((length(ns),) for ns in (*range(0, end - fault.end, 10**9), end - fault.end))
+        yield from ((length(ns - fault.end),) for ns in _ends_of_silences(run, fault, end))
         slow = _slow(run)
         for each in requests_in(run, fault.end, end, end, is_fault=True):
             if each.failure or each.end - due(each.call) > slow:

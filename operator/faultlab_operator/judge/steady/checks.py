@@ -121,7 +121,10 @@ class SteadyState:
         """One for each heal that left no fault active. Raises Unmeasurable."""
         self.timeline.period("fault")
         self.timeline.period("settle")
-        return [recovery(self.requests, rest, self.baseline) for rest in self.timeline.rests()]
+        return [self._recovery(rest) for rest in self.timeline.rests()]
+
+    def _recovery(self, rest: Period) -> Recovery:
+        return recovery(self.requests, rest, self.baseline)
 
     @property
     def _already(self) -> str:

@@ -20,9 +20,12 @@ from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.steady.evidence import MAX_ROWS
 from faultlab_operator.judge.steady.new_connections import NewConnections
 from faultlab_operator.judge.steady.periods import Period, in_words
+from faultlab_operator.judge.steady.recovery import Recovery, recovery
 from faultlab_operator.judge.steady.shutdowns import missed_shutdown
+from faultlab_operator.judge.steady.silence import MOST_NAMED, Silences
 from faultlab_operator.judge.steady.stalls import abandoned_endpoints, idle_users, is_deserted
 from faultlab_operator.judge.steady.tally import Tally
+from faultlab_operator.judge.steady.unclassified import CountingUnclassified, left_out
 from faultlab_operator.judge.steady.users import Users
 from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.runs.scenario_spec import ExpectEntry
@@ -53,6 +56,9 @@ class ServiceState(SteadyState):
 
     def check(self, entry: ExpectEntry) -> CheckRecord:
         record = super().check(entry)
+        if record.result == "pass" and (doubt := self._unclassified(entry)):
+            message = f"{record.message}; but {doubt}"
+            return CheckRecord(record.name, "unknown", record.operations, 0.0, message)
         if record.result == "pass" and entry.anomaly and self.doubts:
             # The absence of an expected anomaly would be a Fail, which a part of the load cannot prove.
             return CheckRecord(record.name, "unknown", record.operations, 0.0, record.message)
@@ -78,6 +84,8 @@ class ServiceState(SteadyState):
                 reasons.append(doubts.USERS_LEFT.about())
             elif self.users.were_dismissed(self.timeline.end_ns):
                 reasons += self._abandoned(before)
+        with suppress(Unmeasurable):
+            reasons += self._silent()
         return reasons
 
     @cached_property
@@ -105,6 +113,51 @@ class ServiceState(SteadyState):
             return REFUSED_AFTER + self.new_connections.failed_share(self.tally("before").period.windows)
         tolerated = self._of_endpoint(entry.endpoint or "")._bounds(entry).tolerated
         return 1.0 if tolerated is None else tolerated
+
+    @cached_property
+    def _silences(self) -> Silences:
+        return Silences(self.requests, self.timeline, self.users.may_have_left)
+
+    def _silent(self) -> list[Reason]:
+        """Raises Unmeasurable."""
+        final = [each for each in self._silences.found if each.is_final][:MOST_NAMED]
+        if not final:
+            return []
+        # Where a scenario shows that the service stays broken, what depends on it is rightly silent.
+        expected = (entry for entry in self._record.scenario_spec.expect if entry.anomaly)
+        if any(check_of(entry) == RECOVERED or entry.during == "after" for entry in expected):
+            last = recovery(self.requests, self.timeline.rests()[-1], self.baseline)
+            if not last.lasted:
+                return []
+        return [
+            doubts.ENDPOINT_SILENT.about(endpoint=each.name, time=seconds(each.window.start_ns), due=each.due)
+            for each in final
+        ]
+
+    def _recovery(self, rest: Period) -> Recovery:
+        return self._silences.added_to(super()._recovery(rest))
+
+    def _not_recovered(self, name: str, message: str, worst: Recovery, limit_ns: float) -> CheckRecord:
+        """A silence alone is no Fail: it may be the Locust file that did not ask, or did not reconnect."""
+        without_silences = (recovery(self.requests, rest, self.baseline) for rest in self.timeline.rests())
+        if self._silences.found and all(each.after_ns <= limit_ns for each in without_silences):
+            excuse = "that may be the doing of the Locust file, which reported no failure"
+            return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {excuse}")
+        return super()._not_recovered(name, message, worst, limit_ns)
+
+    def _unclassified(self, entry: ExpectEntry) -> str:
+        """A clause about errors that `failures` left out, if the bound does not hold with them."""
+        failures = self._record.scenario_spec.failures
+        if not failures or "rejected" in failures:
+            return ""
+        with suppress(Unmeasurable):
+            requests = self._of_endpoint(entry.endpoint or "").requests
+            periods = [self.timeline.period(entry.during)] if entry.during else self.timeline.rests()
+            for period in periods:
+                if clause := left_out(requests, self.timeline, period):
+                    strict = _StrictState(self._run, self.timeline.faults, self._changes)
+                    return "" if strict.check(entry).result == "pass" else clause
+        return ""
 
     def _abandoned(self, before: Tally) -> Iterator[Reason]:
         """A shape that takes users away may take all who ask for an endpoint, and its trouble with them."""
@@ -166,6 +219,20 @@ class ServiceState(SteadyState):
                     "or wait for something that Locust does not record, such as a streamed body or a retry"
                 )
         return ""
+
+
+class _StrictState(ServiceState):
+    """The same run, if the errors that the load could not classify were failures."""
+
+    def __init__(
+        self,
+        run: RecordedRun,
+        faults: Sequence[FaultWindow],
+        changes: Sequence[LoadChange],
+        endpoint: str = "",
+    ) -> None:
+        super().__init__(run, faults, changes, endpoint)
+        self.requests = CountingUnclassified(run.operations, run.record.scenario_spec, endpoint)
 
 
 def _never_served(before: Tally, during: Tally) -> list[str]:

@@ -13,6 +13,7 @@ from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
 from faultlab_operator.common.formatting import counted, seconds, times
 from faultlab_operator.judge import doubts
+from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import RECOVERED, check_of
@@ -58,6 +59,11 @@ class Users:
     def were_dismissed(self, until_ns: int) -> bool:
         """Whether a shape had taken users away by then."""
         return any((each.first_dismissed_ns or until_ns) < until_ns for each in self._report.classes)
+
+    def may_have_left(self, window: Window) -> bool:
+        """Whether a shape had taken users away by its end, or the last user of a class stopped in it."""
+        gone = (each for each in self._report.classes if each.stopped and not each.running)
+        return self.were_dismissed(window.end_ns) or any(window.holds(each.last_end_ns or 0) for each in gone)
 
     def broken(self) -> list[Reason]:
         """Why the run does not count, whatever the service did: the file lacks data or fails by itself."""

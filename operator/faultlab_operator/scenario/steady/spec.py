@@ -21,7 +21,7 @@ FAILURES: Final = (
     "that Locust counts as an error, which is 4xx and 5xx unless the Locust file accepts it. timeout: it "
     "timed out in its client, or had no answer within requestTimeout. connection: it was refused or reset, "
     "or its host was not found. rejected: the Locust file failed it, by `response.failure()` or an "
-    "exception. By default the last four."
+    "exception, or its error is of no known kind. By default the last four."
 )
 
 

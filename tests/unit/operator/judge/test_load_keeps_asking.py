@@ -54,7 +54,8 @@ def test_one_endpoint_that_hangs_fails_although_the_others_are_served(tmp_path: 
 
 def test_an_endpoint_that_nobody_asks_for_during_the_fault_is_no_stall(tmp_path: Path) -> None:
     made = service_run(lambda *_: OK, ERRORS)
-    spared = {event.process for event in made.history if event.key == "GET /cart" and event.time > BEGINS}
+    during = (event for event in made.history if BEGINS < event.time < HEALED)
+    spared = {event.process for event in during if event.key == "GET /cart"}
     made.history = [event for event in made.history if event.process not in spared]
     assert recounted(made, tmp_path).verdict == "Pass"
 
@@ -101,7 +102,7 @@ def test_users_who_wait_for_something_unrecorded_prove_nothing(
     tmp_path: Path, expect: str, silent_until: int
 ) -> None:
     """As those do who read a streamed body, or whose own client retries without end."""
-    made = service_run(lambda *_: OK, expect, **FAST)
+    made = service_run(lambda *_: OK, expect, wait_ms=40)
     unsent = {
         each.process for each in made.history if each.session == 0 and BEGINS < each.time < silent_until
     }

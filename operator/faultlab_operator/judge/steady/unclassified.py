@@ -1,0 +1,62 @@
+"""The errors whose kind the load could not tell, which a list of `failures` must not hide. Pure.
+
+They count as `rejected`. A scenario that leaves that kind out may still mean them: one may be a client's
+own word for a timeout.
+"""
+
+from collections.abc import Iterator
+from math import sqrt
+
+from faultlab.contract.users import UNCLASSIFIED
+from faultlab_operator.common.formatting import counted
+from faultlab_operator.judge.steady.periods import Period, Timeline
+from faultlab_operator.judge.steady.requests import Request, Requests, printable
+
+
+class CountingUnclassified(Requests):
+    """The same requests, with the unclassified errors as failures."""
+
+    def of(self, period: Period) -> Iterator[Request]:
+        return map(_counted, super().of(period))
+
+    def left_open(self, period: Period) -> Iterator[Request]:
+        return map(_counted, super().left_open(period))
+
+
+def left_out(requests: Requests, timeline: Timeline, period: Period) -> str:
+    """A clause about the period's unclassified errors that did not count. Raises Unmeasurable.
+
+    It is empty if there were none, or no more than before the fault: those are the service's usual answers.
+    """
+    count, total, first_error = _count(requests, period)
+    if not count:
+        return ""
+    if period.windows[0].start_ns >= timeline.onset_ns:
+        count_before, total_before, _ = _count(requests, timeline.period("before"))
+        usual = total * count_before / max(total_before, 1)
+        if count <= usual + 3 * sqrt(usual):
+            return ""
+    return (
+        f"{counted(count, 'request')} ended with an error that the lab cannot classify, such as "
+        f'"{printable(first_error)}", and the bound may not hold if they count. To count them, add '
+        "`rejected` to `failures`. To leave them out, let the Locust file report them as an AssertionError"
+    )
+
+
+def _count(requests: Requests, period: Period) -> tuple[int, int, str]:
+    """Returns the number of such errors, that of all requests, and the first error."""
+    count, total, first_error = 0, 0, ""
+    for request in requests.of(period):
+        total += 1
+        if _is_left_out(request):
+            count += 1
+            first_error = first_error or (request.operation.error or "").removeprefix(UNCLASSIFIED)
+    return count, total, first_error
+
+
+def _is_left_out(request: Request) -> bool:
+    return not request.failed and (request.operation.error or "").startswith(UNCLASSIFIED)
+
+
+def _counted(request: Request) -> Request:
+    return request._replace(problem="unclassified error", failed=True) if _is_left_out(request) else request

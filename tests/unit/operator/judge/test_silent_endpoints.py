@@ -1,0 +1,207 @@
+"""What was in steady use until a fault has to work again; a login or a rare task does not."""
+
+import random
+from collections.abc import Iterable
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from faultlab.history.events import Event
+
+from tests.unit.operator.judge.sample import MS, S, Sample
+from tests.unit.operator.judge.service_run import (
+    BEGINS,
+    ENDS,
+    HEALED,
+    OK,
+    UNAVAILABLE,
+    Answer,
+    between,
+    service_run,
+)
+from tests.unit.operator.judge.short_run import judged, recounted
+from tests.unit.operator.judge.test_load_keeps_asking import ERRORS, two_faults, with_report
+from tests.unit.operator.judge.test_steady_state import FOREVER, results
+
+pytestmark = pytest.mark.slow
+RECOVERED = "{check: recovered, atMost: 5s}"
+BOTH = f"{ERRORS}, {RECOVERED}"
+NEWS = "WS news"
+_processes = count(100_000)
+
+
+def sound(expect: str = BOTH) -> Sample:
+    return service_run(lambda *_: OK, expect, wait_ms=250)
+
+
+def add(made: Sample, key: str, user: int, times_ns: Iterable[int], answer: Answer = OK) -> Sample:
+    """`{}` in the key stands for a word that differs each time."""
+    for time_ns in times_ns:
+        process = next(_processes)
+        name = key.format(f"m{process}x")
+        made.history += [
+            Event(process, "invoke", "request", name, None, time_ns, session=user),
+            Event(process, answer.outcome, "request", name, None, time_ns + MS, error=answer.error),
+        ]
+    return made
+
+
+def pushed(made: Sample, *spans: tuple[int, int], key: str = NEWS, users: Iterable[int] = range(3)) -> Sample:
+    """Each user gets a message every second."""
+    for user in users:
+        for start_ns, end_ns in spans:
+            add(made, key, user, range(start_ns + 500 * MS + user * MS, end_ns, S))
+    return made
+
+
+def test_messages_that_never_resume_are_named_and_nothing_is_called_normal(tmp_path: Path) -> None:
+    verdict = recounted(pushed(sound(), (0, BEGINS)), tmp_path)
+    assert (verdict.verdict, results(verdict)) == ("Inconclusive", "pass unknown")
+    assert verdict.doubts == ("endpointSilent",)
+    assert verdict.reasons[0].startswith(
+        "WS news was in steady use until the fault, and never again after 9.5 s, although about 30 more"
+    )
+    assert "back to normal" not in str(verdict)
+    assert verdict.headline[1].endswith("nothing was recorded for WS news.")
+    assert verdict.service.recovered is False
+
+
+@pytest.mark.parametrize(
+    ("spans", "expected"),
+    [
+        ([(0, BEGINS)], "Inconclusive"),
+        ([(0, 16 * S)], "Inconclusive"),
+        ([(0, BEGINS), (HEALED, HEALED + S)], "Inconclusive"),
+        ([(0, BEGINS), (HEALED, ENDS)], "Pass"),
+        ([(0, BEGINS), (28 * S, ENDS)], "Pass"),
+        ([(0, 7 * S)], "Pass"),
+        ([(0, HEALED + S)], "Pass"),
+        ([(0, 24 * S)], "Pass"),
+        ([(8 * S, BEGINS)], "Pass"),
+        ([(BEGINS, HEALED)], "Pass"),
+    ],
+    ids=[
+        "ends with the fault",
+        "ends within it, as in a rollout",
+        "only a backlog comes",
+        "resumes at once",
+        "resumes late",
+        "had ended before",
+        "outlasts the fault",
+        "ends long after it",
+        "had only just begun",
+        "used only during the fault",
+    ],
+)
+def test_an_endpoint_is_missed_only_if_the_fault_ended_its_use(
+    tmp_path: Path, spans: list[tuple[int, int]], expected: str
+) -> None:
+    assert recounted(pushed(sound(ERRORS), *spans), tmp_path).verdict == expected
+
+
+@pytest.mark.parametrize(("resumes_ns", "result"), [(24 * S, "pass"), (26 * S, "unknown")])
+def test_recovery_lasts_until_the_messages_resume(tmp_path: Path, resumes_ns: int, result: str) -> None:
+    verdict = recounted(pushed(sound(RECOVERED), (0, BEGINS), (resumes_ns, ENDS)), tmp_path)
+    assert (results(verdict), verdict.doubts) == (result, ())
+    assert verdict.service.recovery_ms == (resumes_ns - HEALED) / MS + 500
+
+
+@pytest.mark.parametrize(
+    ("key", "named"), [("WS {}", "WS *"), ("WS /rooms?message={}", "WS /rooms?message={id}")]
+)
+def test_messages_that_each_have_their_own_name_are_missed_too(tmp_path: Path, key: str, named: str) -> None:
+    verdict = judged(pushed(sound(ERRORS), (0, BEGINS), key=key), tmp_path)
+    assert [reason.partition(" was in")[0] for reason in verdict.reasons] == [named]
+
+
+def test_a_client_that_gives_up_after_some_failures_is_missed(tmp_path: Path) -> None:
+    made = pushed(sound(ERRORS), (0, BEGINS))
+    add(made, NEWS, 0, range(BEGINS, 24 * S, S), Answer(MS, "fail", None, "connection: refused"))
+    assert judged(made, tmp_path).doubts == ("endpointSilent",)
+
+
+@pytest.mark.parametrize("requests", [1, 4])
+def test_the_logins_of_users_who_start_until_the_fault_are_not_missed(tmp_path: Path, requests: int) -> None:
+    made = sound()
+    for user, start_ns in enumerate(range(0, BEGINS, 300 * MS), 10):
+        add(made, "POST /login", user, range(start_ns, start_ns + requests * 50 * MS, 50 * MS))
+        add(made, "GET /", user, range(start_ns + S, ENDS, S))
+    assert judged(made, tmp_path).verdict == "Pass"
+
+
+def test_rare_tasks_are_not_missed(tmp_path: Path) -> None:
+    """Many of these are, by chance, not asked for again. Some send several requests in a row."""
+    made, chance = sound(), random.Random(1)
+    for task in range(150):
+        for _ in range(chance.randint(1, 5)):
+            start_ns, requests = chance.randrange(ENDS - S), chance.choice((1, 6))
+            times_ns = range(start_ns, start_ns + requests * 30 * MS, 30 * MS)
+            add(made, f"GET /report-{task}x", chance.randrange(3), times_ns)
+    assert judged(made, tmp_path).verdict == "Pass"
+
+
+def test_a_few_bursts_do_not_make_many_requests_due(tmp_path: Path) -> None:
+    made = sound(ERRORS)
+    for start_ns in range(S, BEGINS, 2 * S):
+        add(made, "GET /image", 0, range(start_ns, start_ns + 300 * MS, 30 * MS))
+    assert judged(made, tmp_path).verdict == "Pass"
+
+
+@pytest.mark.parametrize("every_ns", [2 * S, 4 * S])
+def test_a_tail_in_which_few_messages_were_due_proves_nothing(tmp_path: Path, every_ns: int) -> None:
+    """Many subscribers of a slow feed make many requests, but few occasions."""
+    made = sound(ERRORS)
+    for user in range(1 if every_ns == 2 * S else 10):
+        add(made, NEWS, user, range(S, BEGINS, every_ns))
+    assert judged(made, tmp_path).verdict == "Pass"
+
+
+@pytest.mark.parametrize("how", ["each at its own pace", "then the next step"])
+def test_a_sequence_that_finishes_during_the_fault_is_not_missed(tmp_path: Path, how: str) -> None:
+    made = sound(ERRORS)
+    for user in range(3):
+        pace_ns = 500 * MS + (user * 100 * MS if how == "each at its own pace" else 0)
+        add(made, "PUT /part", user, range(0, 25 * pace_ns, pace_ns))
+        if how == "then the next step":
+            add(made, "GET /upload", user, range(25 * pace_ns, ENDS, pace_ns))
+    assert judged(made, tmp_path).verdict == "Pass"
+
+
+def test_a_fallback_from_the_onset_on_is_no_next_step(tmp_path: Path) -> None:
+    made = pushed(pushed(sound(ERRORS), (0, BEGINS)), (12 * S, ENDS), key="GET /poll")
+    assert judged(made, tmp_path).doubts == ("endpointSilent",)
+
+
+def test_the_second_fault_can_end_an_endpoint(tmp_path: Path) -> None:
+    made = two_faults(pushed(sound(ERRORS), (0, BEGINS), (13 * S, 17 * S)), 12 * S, 17 * S)
+    assert judged(made, tmp_path).doubts == ("endpointSilent",)
+
+
+@pytest.mark.parametrize(("dismissed_ns", "expected"), [(16 * S, "Pass"), (28 * S, "Inconclusive")])
+def test_a_shape_explains_a_silence_only_if_it_took_the_users_away_then(
+    tmp_path: Path, dismissed_ns: int, expected: str
+) -> None:
+    made = pushed(sound(ERRORS), (0, 16 * S), users=(10, 11, 12))
+    with_report(made, started=13, running=10, first_dismissed_ns=dismissed_ns)
+    assert judged(made, tmp_path).verdict == expected
+
+
+@pytest.mark.parametrize(
+    ("expect", "expected"), [(RECOVERED, "Fail"), ("{anomaly: notRecovered, atMost: 5s}", "Pass")]
+)
+def test_a_silence_does_not_cast_doubt_on_damage_that_was_shown(
+    tmp_path: Path, expect: str, expected: str
+) -> None:
+    made = service_run(between(BEGINS, FOREVER, UNAVAILABLE, "GET /cart"), expect)
+    assert judged(pushed(made, (0, BEGINS)), tmp_path).verdict == expected
+
+
+def test_a_silence_is_no_proof_of_an_expected_anomaly(tmp_path: Path) -> None:
+    made = pushed(sound("{anomaly: notRecovered, atMost: 5s}"), (0, BEGINS))
+    assert judged(made, tmp_path).verdict == "Inconclusive"
+
+
+def test_users_who_hang_elsewhere_do_not_prolong_the_recovery(tmp_path: Path) -> None:
+    made = service_run(between(BEGINS, 24_800 * MS, UNAVAILABLE, "GET /cart"), RECOVERED, wait_ms=250)
+    assert judged(pushed(made, (0, BEGINS), (25 * S, ENDS)), tmp_path).verdict == "Pass"
