@@ -46,6 +46,7 @@
     - load.md
     - steady-state.md
     - traffic.md
+    - audits.md
     - command-line.md
     - page.md
     - CI:

@@ -27,6 +27,7 @@ OF_A_SCENARIO: Final = frozenset(
         "invocation",
         "failures",
         "requestTimeout",
+        "auditTimeout",
         "abortWhen",
         "cleanup",
         "timeout",
@@ -37,7 +38,7 @@ OF_A_SCENARIO: Final = frozenset(
 """Prefixes of paths relative to the scenario's spec; every other is of the system under load."""
 PREVENT_NOTHING: Final = frozenset(
     {"title", "description", "expect", "abortWhen", "cleanup", "timeout", "checkTimeout", "seed"}
-    | {"alternatives", "unpreventable", "invocation"}
+    | {"auditTimeout", "alternatives", "unpreventable", "invocation"}
 )
 """Fields that change neither systems, load nor faults."""
 ENV: Final = "env"

@@ -68,11 +68,16 @@ class Result:
         return "\n".join(map(escape_controls, self._lines()))
 
     def _lines(self) -> Iterator[str]:
+        from faultlab_operator.judge.steady.catalog import AUDIT  # Slow to import.
+
         document = self.document
         meaning = " (the run proves nothing, so it has not passed)" if self.inconclusive else ""
         yield f"{self.verdict}: {document.scenario}{meaning}"
         for sentence in (*document.reasons, *document.headline, *document.notes, *document.substitutions):
             yield f"  {sentence}"
+        for check in document.checks:
+            if check.check == AUDIT.name and check.result == "pass":
+                yield f"  {check.name}: {check.message}"
         shown = []
         for check in document.checks:
             if check.result == "fail" and (proof := list(_proof(check.evidence))) and proof not in shown:

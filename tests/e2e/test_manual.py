@@ -134,6 +134,22 @@ def test_a_python_service(reader: Reader) -> None:
     reader.type("faultlab down")
 
 
+def test_auditing_a_service(reader: Reader) -> None:
+    reader.type(
+        "faultlab run examples/audits/payments.yaml --locustfile examples/audits/payments.py", exits=1
+    )
+    assert "orders were charged twice" in last_verdict(reader)["headline"][0]
+    reader.type(
+        "faultlab run examples/audits/payments.yaml --locustfile examples/audits/payments.py "
+        "--set env.IDEMPOTENT=yes"
+    )
+    reader.type("faultlab run examples/audits/jobs.yaml --locustfile examples/audits/jobs.py", exits=1)
+    assert "jobs were never done" in last_verdict(reader)["headline"][0]
+    reader.type(
+        "faultlab run examples/audits/jobs.yaml --locustfile examples/audits/jobs.py --set env.ACK=late"
+    )
+
+
 def test_a_compose_file(reader: Reader) -> None:
     """Few machines have kompose, so its output is stored."""
     shutil.copytree(ROOT / "examples/bookshop/service", reader.folder / "web")

@@ -63,3 +63,8 @@ def test_each_command_of_the_tutorial_and_the_how_to_is_typed_by_a_test() -> Non
     shown = {command for page in manual_pages.pages() for command in manual_pages.commands(page)}
     assert "make demo" in shown
     assert shown - typed == set()
+
+
+def test_the_how_to_on_audits_shows_the_files_that_it_runs() -> None:
+    files = [(ROOT / "examples" / "audits" / name).read_text() for name in ("payments.py", "jobs.py")]
+    assert manual_pages.blocks("audits.md", "python") == files

@@ -1,7 +1,7 @@
 """The judge's second step: the result of each check, and the verdict that follows from them. Pure.
 
-- Fail: a safety property was violated or a removed pod got no Ready successor (that is proof, whatever else
-  went wrong), or the run counts and an expectation was not met.
+- Fail: a safety property was violated, an audit failed or a removed pod got no Ready successor (that is
+  proof, whatever else went wrong), or the run counts and an expectation was not met.
 - Inconclusive: the run does not count (the fault did not take effect, too little load, ...), or a check
   could not be decided.
 - Pass: everything expected is proven.
@@ -20,7 +20,8 @@ from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.power_failures import unfollowed_writes
 from faultlab_operator.judge.replaced_pods import unrecovered
-from faultlab_operator.judge.steady.catalog import OF_PODS, RECOVERED, STEADY, check_of
+from faultlab_operator.judge.steady.audits import check_audits
+from faultlab_operator.judge.steady.catalog import AUDIT, OF_PODS, RECOVERED, STEADY, check_of
 from faultlab_operator.judge.steady.unready import unready_doubts
 from faultlab_operator.judge.subjects.contract import Subject
 from faultlab_operator.judge.traffic import idle_target_doubts
@@ -58,6 +59,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
         *subject.doubts(),
         *unready_doubts(record, subject.unready),
     )
+    checks += check_audits(measured, subject.steady_state, doubts)
     return Decision(
         verdict=_verdict(record, checks, doubts),
         checks=tuple(checks),
@@ -100,4 +102,4 @@ def _verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Sequence[
 def _is_proof_in_any_run(record: RunRecord, failed: CheckRecord) -> bool:
     """A pod without a successor is such a proof too: it needs no history, which may have been cut short."""
     lacks_successor = failed.check == RECOVERED and not failed.anomaly and bool(unrecovered(record))
-    return lacks_successor or is_proof(failed)
+    return lacks_successor or failed.check == AUDIT.name or is_proof(failed)

@@ -8,13 +8,15 @@ from faultlab_operator.common.times import format_time, wall_ns
 from faultlab_operator.judge.decision import Decision
 from faultlab_operator.judge.lesson.compose import compose, without_onsets
 from faultlab_operator.judge.lesson.figures import ranked
-from faultlab_operator.judge.lesson.happened import occurred
+from faultlab_operator.judge.lesson.happened import failures, occurred
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.power_failures import power_failure_tables
 from faultlab_operator.judge.prevention import prevention_notes
 from faultlab_operator.judge.reachability import leader_title
 from faultlab_operator.judge.replaced_pods import replacement_tables
 from faultlab_operator.judge.steady.account import cpu_by_period, cpu_tables
+from faultlab_operator.judge.steady.audits import describe_wait
+from faultlab_operator.judge.steady.catalog import AUDIT
 from faultlab_operator.judge.steady.unready import unready_notes
 from faultlab_operator.judge.subjects.contract import Subject
 from faultlab_operator.judge.traffic import traffic_notes
@@ -35,7 +37,9 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
     own_figures = [figure for section in sections for figure in section.figures]
     lesson = compose(run, decision.verdict, checks, told.story, ranked(checks, own_figures, told.figures))
     headline = told.story.headline
-    if any(occurred(check) for check in checks):
+    if any(check.check == AUDIT.name for check in failures(checks)):
+        headline = tuple(filter(None, (lesson.happened, lesson.cause)))
+    elif any(occurred(check) for check in checks):
         headline = tuple(filter(None, (lesson.cause, lesson.happened)))
 
     own_tables = [table for section in sections for table in section.tables]
@@ -64,7 +68,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
         programs={name: record.versions[name] for name in record.members if name in record.versions},
         substitutions=record.substitutions,
         settings=record.spec,
-        story=(*notes, *told.story.sentences),
+        story=(*notes, *told.story.sentences, *describe_wait(measured, subject.steady_state, checks)),
         headline=headline,
         leader_title=leader_title(record, record.under_load),
         parts=tuple(part for section in sections for part in section.parts),
@@ -90,7 +94,7 @@ def _reasons(record: RunRecord, decision: Decision) -> tuple[str, ...]:
         return (*invalidity, *doubts)  # What the checks lack only follows from that.
 
     checks = decision.checks
-    violated = [f"{check.name}: {check.message}" for check in checks if check.result == "fail"]
+    violated = [f"{check.name}: {check.message}" for check in failures(checks)]
     unknown = [f"{check.name} is unknown: {check.message}" for check in checks if check.result == "unknown"]
     if record.aborted:
         others = [reason for reason in invalidity if reason != record.aborted]

@@ -330,7 +330,8 @@ NEVER_SERVED: Final = Doubt(
 )
 REPORTED_AT_END: Final = Doubt(
     name="reportedAtEnd",
-    condition="When the load ended, the Locust file reported a failure, an exception or an exit code.",
+    condition="When the load ended, the Locust file reported a failed request, an exit code, or an "
+    "exception other than the failed assertion of an audit.",
     words="when the load ended, the Locust file reported {what}",
     remedy="read what it found: it may be damage that no bound covers",
     invalidates=False,
@@ -340,7 +341,7 @@ LISTENER_UNFINISHED: Final = Doubt(
     condition="A listener of the Locust file for the load's end did not finish in time.",
     words="a listener of the Locust file still ran {limit_s} s after the load had ended, so what it found "
     "is not known",
-    remedy="let the listener do less",
+    remedy="let the listener do less, or raise `auditTimeout`",
     invalidates=False,
 )
 POD_CRASHED: Final = Doubt(

@@ -4,6 +4,7 @@ import json
 from collections.abc import Collection, Mapping
 from typing import Any, Final
 
+from faultlab.contract.audits import TIMEOUT_VARIABLE
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.locustfile.masking import ENDPOINTS, SYSTEM_SECRETS
 from faultlab_operator.children.common import owner_reference
@@ -114,6 +115,10 @@ def load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
     ):
         spec.setdefault("convergeFor", "2s")
     if load.locustfile is not None:
+        if (timeout := scenario.spec.audit_timeout) is not None:
+            spec["locustfile"]["env"] = (load.locustfile.env or {}) | {
+                TIMEOUT_VARIABLE: f"{timeout.seconds:g}"
+            }
         _add_system_secrets(spec["locustfile"], scenario)
         _add_endpoints(spec["locustfile"], scenario)
     return _owned(scenario, "LoadTest", load.system.name, spec)

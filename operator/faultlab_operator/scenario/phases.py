@@ -24,6 +24,7 @@ from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.scenario.nemesis.plan import Drawn, Scripted, planned_faults, scripted_ms
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.spec_patches import Changed, changes_of
+from faultlab_operator.scenario.steady.audits import audits_limit_s, awaits_recovery
 from faultlab_operator.scenario.steady.guards import (
     abort_reason,
     awaits_readiness,
@@ -474,7 +475,7 @@ def _final_read(context: _Context) -> Step:
     seen, elapsed_s = context.seen, context.seconds_in("FinalRead") - context.seen.transfer_s
     if seen.transferring:
         return context.wait(CollectHistory(context.progress))
-    limit_s = FINAL_READ_TIMEOUT_S + _operations(seen) // SCANNED_PER_S
+    limit_s = FINAL_READ_TIMEOUT_S + _operations(seen) // SCANNED_PER_S + audits_limit_s(context.spec)
     late = () if elapsed_s <= limit_s else (f"the final read took longer than {limit_s:.0f} s",)
     if seen.history_collected:
         return context.on_to("Check", *late, *_unread(seen))
@@ -486,6 +487,9 @@ def _final_read(context: _Context) -> Step:
     phase = seen.load.status.phase if seen.load.status is not None else None
     if phase == "finished" or seen.load.failed or late:
         return context.wait(CollectHistory(context.progress))
+    may_go_on = context.progress.started_at("Fault") is not None and not _history_full(seen)
+    if may_go_on and awaits_recovery(context.spec, seen, elapsed_s):
+        return context.wait()
     # One that ended by itself has stopped, and waits to be finished.
     return context.wait() if phase == "finishing" and not _load_is_over(seen) else context.wait(FinishLoad())
 

@@ -4,7 +4,14 @@ from pathlib import Path
 
 from faultlab.contract.run import PhaseRecord, VerdictDocument
 from faultlab_operator.runs.record import ARTIFACTS, REPORT_FILE
-from faultlab_operator.scenario.resource import ScenarioCheck, ScenarioFault, ScenarioPhase, ScenarioStatus
+from faultlab_operator.scenario.resource import (
+    LONGEST_CHECK_NAME,
+    MOST_CHECKS,
+    ScenarioCheck,
+    ScenarioFault,
+    ScenarioPhase,
+    ScenarioStatus,
+)
 from faultlab_operator.scenario.world import Observation, Progress
 
 TEXT_LIMIT = 1000
@@ -67,13 +74,13 @@ def set_verdict(
     status.operations = {"ok": operations.ok, "fail": operations.fail, "info": operations.info}
     status.checks = [
         ScenarioCheck(
-            name=check.name,
+            name=check.name[:LONGEST_CHECK_NAME],
             result=check.result,
             message=check.message[:TEXT_LIMIT],
             operations=check.operations,
             time_ms=check.time_ms,
         )
-        for check in document.checks
+        for check in document.checks[:MOST_CHECKS]
     ]
 
 

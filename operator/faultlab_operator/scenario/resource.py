@@ -38,6 +38,9 @@ VerdictName = Literal["Pass", "Fail", "Inconclusive"]
 
 MAX_FAULTS: Final = 500
 """The most faults of one run, repeated and drawn ones included."""
+MOST_CHECKS: Final = 32
+LONGEST_CHECK_NAME: Final = 63
+"""Limits of the status. verdict.json has all checks, with their whole names."""
 
 PLAIN_KINDS: Final = {
     "StatefulSet": "apps/v1",
@@ -273,6 +276,13 @@ class ScenarioSpec(Model):
         description="A request without an answer after this long counts as a timeout, even if its client "
         "goes on waiting. By default 2s.",
     )
+    audit_timeout: Duration | None = Field(
+        default=None,
+        description="How long the audits of the Locust file may wait, for example for a queue to drain; by "
+        "default 30s, in addition to timeout. They find the seconds that are left in "
+        "`FAULTLAB_AUDIT_TIMEOUT`, and are cut off 10s later. Before they begin, the load goes on until the "
+        "service has recovered, for at most this long or 30s, whichever is longer.",
+    )
     abort_when: AbortWhen | None = None
     cleanup: Literal["always", "onPass", "never"] = Field(
         default="always", description="When to remove systems and load after the verdict."
@@ -348,6 +358,12 @@ class ScenarioSpec(Model):
             "every request would time out: write for example requestTimeout: 2s",
         ),
         Rule(
+            f"!has(self.auditTimeout) || !self.auditTimeout.matches('{cel_pattern()}') || "
+            "(duration(self.auditTimeout) >= duration('1s') && "
+            "duration(self.auditTimeout) <= duration('1h'))",
+            "auditTimeout must be at least 1s and at most 1h: write for example auditTimeout: 2m",
+        ),
+        Rule(
             "self.timeline.all(e, !has(e.fault.spec.topology) || !has(e.fault.spec.topology.size) || "
             f"!self.systems.exists(s, {_IS_AIMED_AT} && "
             f"e.fault.spec.topology.size * 2 >= {_MEMBERS}))",
@@ -409,7 +425,9 @@ class ScenarioFault(Model):
 class ScenarioCheck(Model):
     """One check's result in short; verdict.json has the evidence."""
 
-    name: str = Field(max_length=63, description="The check or anomaly, with its endpoint and period.")
+    name: str = Field(
+        max_length=LONGEST_CHECK_NAME, description="The check or anomaly, with its endpoint and period."
+    )
     result: Literal["pass", "fail", "unknown"] = Field(description="Whether the expectation was met.")
     message: Text = Field(default="", description="What was found, in words.")
     operations: int | None = Field(
@@ -463,7 +481,9 @@ class ScenarioStatus(Status):
         default_factory=list, max_length=MAX_FAULTS, description="The run's faults so far."
     )
     checks: list[ScenarioCheck] = Field(
-        default_factory=list, max_length=32, description="The result of each expectation and invariant."
+        default_factory=list,
+        max_length=MOST_CHECKS,
+        description="The result of each expectation and invariant.",
     )
     artifacts: list[Annotated[str, Field(max_length=128)]] = Field(
         default_factory=list, max_length=16, description="The names of the run's files."

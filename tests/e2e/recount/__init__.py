@@ -9,6 +9,7 @@ import re
 from importlib import import_module
 from pathlib import Path
 
+from .audits import without_quotations
 from .blame import blame_problems
 from .files import Json, Run
 from .locks import table_problems
@@ -29,7 +30,9 @@ def discrepancies(directory: Path, verdict: Json) -> list[str]:
     damage = [check["damage"]["clause"] for check in verdict["checks"] if check.get("damage")]
     damage += [check.get("held", "") for check in verdict["checks"]]
     sentences = dict.fromkeys([*top, *damage, *headline, *verdict["story"], *parts])
-    wrong = [problem for sentence in sentences for problem in problems(run, sentence)]
+    wrong = [
+        problem for sentence in sentences for problem in problems(run, without_quotations(run, sentence))
+    ]
     figures = {each["name"]: each for check in verdict["checks"] for each in check.get("figures", ())}
     figures |= {each["name"]: each for each in lesson.get("figures", ())}
     wrong += [problem for each in figures.values() for problem in figure_problems(run, each)]

@@ -3,6 +3,11 @@
 from pathlib import Path
 from typing import Any
 
+import yaml
+
+from faultlab_operator.overrides import vary
+
+from tests.support import ROOT
 from tests.support.programs import REDIS
 
 FOLDER = Path(__file__).parent
@@ -147,3 +152,11 @@ def _spec(
         "settle": "2s",
         "expect": expect,
     }
+
+
+def of_example(name: str, *settings: str) -> Document:
+    """The spec of a scenario in examples/audits with its Locust file. `settings` are as for `--set`."""
+    folder = ROOT / "examples" / "audits"
+    spec: Document = vary(yaml.safe_load((folder / f"{name}.yaml").read_text()), settings)["spec"]
+    spec["load"]["locustfile"] = {"inline": (folder / f"{name}.py").read_text()}
+    return spec

@@ -4,7 +4,7 @@ weakness alone. That is usually in the system, and sometimes in the test: in its
 from collections.abc import Callable
 from typing import NamedTuple
 
-from .manifests import PYTHON, Document, app, fault, idler, journal, of_service, of_store, redis
+from .manifests import PYTHON, Document, app, fault, idler, journal, of_example, of_service, of_store, redis
 from tests.support.programs import REDIS
 
 FEW_ERRORS = {"check": "errorRate", "during": "fault", "atMost": "0.05"}
@@ -133,6 +133,16 @@ def sessions_in_memory(weak: bool) -> Document:
     systems = app("web", "sessions-in-memory" if weak else "", kind="StatefulSet", initContainers=LOG_SHIPPER)
     kill = fault("ProcessFault", target=WEB, action="kill")
     return of_service(systems, "raises_for_status", "/account", kill, RECOVERS)
+
+
+@row(r"^audit nothing_is_charged_twice: \d+ orders were charged twice")
+def charged_twice(weak: bool) -> Document:
+    return of_example("payments", f"env.IDEMPOTENT={'no' if weak else 'yes'}")
+
+
+@row(r"^audit every_accepted_job_is_done: \d+ of \d+ accepted jobs were never done")
+def jobs_acknowledged_too_early(weak: bool) -> Document:
+    return of_example("jobs", f"env.ACK={'early' if weak else 'late'}")
 
 
 @row("^acknowledgedWritesKept")

@@ -406,6 +406,8 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """Where the members are that have no host name; None for one that has no pod."""
     set_aside: tuple[str, ...] = ()
     """The user's Locust settings and variables that have no effect, because the lab controls them."""
+    may_audit: bool = False
+    """Whether the Locust file may have an audit, for which the service should first recover."""
     secret_settings: tuple[str, ...] | None = None
     """The names of the locustfile's options with `is_secret=True`; None without a locustfile."""
 

@@ -8,6 +8,7 @@ from typing import Final, Literal
 
 import msgspec
 
+from faultlab.contract.audits import Audit
 from faultlab.contract.locustfile.left_behind import Miss
 
 USERS: Final = "users"
@@ -18,7 +19,7 @@ USER_STOPPED: Final = "timeout: no answer when its user was stopped"
 UNCLASSIFIED: Final = "unclassified: "
 """How the error of a request begins if the load cannot tell its kind. The judge files it as `rejected`."""
 ENDING_LIMIT_S: Final = 30
-"""How long the end of a load waits for the listeners of its Locust file."""
+"""How long the end of a load waits for Locust to stop, including `on_stop` and `test_stopping`."""
 
 After = Literal["nothing", "success", "failure"]
 """What came before an exception in the same run of its task: no request, or one with this outcome."""
@@ -80,11 +81,17 @@ class UsersReport(msgspec.Struct, frozen=True, rename="camel"):
     exit_code: int = 0
     """The one that the file has set, in any process; never Locust's own for failed requests."""
     unfinished: bool = False
-    """Whether a listener still ran after `ENDING_LIMIT_S`."""
+    """Whether a listener was cut off."""
     needed_users: dict[str, int] = {}
     """For each class that was meant to run: how many users the load needs until the class gets one."""
     misses: tuple[Miss, ...] = ()
     """What the file asked for, and would have found on the user's machine."""
+    audits: tuple[Audit, ...] = ()
+    """One for each audit and process. Earlier releases list a failed assertion among the `exceptions`."""
+    may_audit: bool = False
+    """Whether the file has an assertion, and a listener for the end of the load."""
+    waited_s: float = ENDING_LIMIT_S
+    """How long the end of the load waited for the listener that is `unfinished`."""
 
 
 def describe_exception(kind: str, file: str, line: int | None, message: str) -> str:

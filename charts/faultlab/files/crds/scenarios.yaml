@@ -1997,6 +1997,17 @@ spec:
                   rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
                 description: A request without an answer after this long counts as a timeout, even if
                   its client goes on waiting. By default 2s.
+              auditTimeout:
+                maxLength: 16
+                type: string
+                x-kubernetes-validations:
+                - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                  rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                description: How long the audits of the Locust file may wait, for example for a queue
+                  to drain; by default 30s, in addition to timeout. They find the seconds that are left
+                  in `FAULTLAB_AUDIT_TIMEOUT`, and are cut off 10s later. Before they begin, the load
+                  goes on until the service has recovered, for at most this long or 30s, whichever is
+                  longer.
               abortWhen:
                 description: 'Heals all faults and ends the run once the load''s last three seconds were
                   this bad, or all its
@@ -2098,6 +2109,11 @@ spec:
             - message: 'every request would time out: write for example requestTimeout: 2s'
               rule: '!has(self.requestTimeout) || !self.requestTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                 || duration(self.requestTimeout) >= duration(''1ms'')'
+            - message: 'auditTimeout must be at least 1s and at most 1h: write for example auditTimeout:
+                2m'
+              rule: '!has(self.auditTimeout) || !self.auditTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
+                || (duration(self.auditTimeout) >= duration(''1s'') && duration(self.auditTimeout) <=
+                duration(''1h''))'
             - message: 'topology.size is not a minority of the members: write a size of less than half
                 of replicas, such as 2 of 5'
               rule: 'self.timeline.all(e, !has(e.fault.spec.topology) || !has(e.fault.spec.topology.size)

@@ -6,11 +6,22 @@ from faultlab.contract.lesson import Tone
 from faultlab.contract.run import CheckRecord, Verdict
 from faultlab_operator.common.formatting import names
 from faultlab_operator.judge.declared import declaration
+from faultlab_operator.judge.steady.catalog import AUDIT
 
 
 def occurred(check: CheckRecord) -> bool:
     """Whether this is the record of an expected anomaly that the run has shown."""
     return check.anomaly is not None and check.result == "pass" and check.prevented_by is None
+
+
+def failures(checks: Sequence[CheckRecord]) -> list[CheckRecord]:
+    """The checks that failed. Audits come first: their messages are the user's own words for the damage."""
+    failed = [check for check in checks if check.result == "fail"]
+    return sorted(failed, key=lambda check: check.check != AUDIT.name)
+
+
+def passed_audits(checks: Sequence[CheckRecord]) -> list[CheckRecord]:
+    return [check for check in checks if check.check == AUDIT.name and check.result == "pass"]
 
 
 def tone(verdict: Verdict, checks: Sequence[CheckRecord]) -> Tone:
@@ -24,14 +35,15 @@ def tone(verdict: Verdict, checks: Sequence[CheckRecord]) -> Tone:
 def happened(verdict: Verdict, checks: Sequence[CheckRecord]) -> str:
     """One sentence for each kind of result that the run has, the one that decided the verdict first."""
     shown = [_violated(check) for check in checks if occurred(check)]
-    failed = [_unexpected(check) for check in checks if check.result == "fail"]
+    failed = [_unexpected(check) for check in failures(checks)]
     if verdict == "Inconclusive":
         return _join("This run proves nothing either way.", _sentence("Seen all the same", shown))
     if verdict == "Fail":
         unmet = _sentence("Not as expected", failed) or "An expectation was not met."
         return _join(unmet, _sentence("Shown, as intended", shown))
     if shown or any(check.prevented_by for check in checks):
-        return _join(_sentence("Shown, as intended", shown), *_preventions(checks))
+        audits = _sentence("As expected", map(_held, passed_audits(checks)))
+        return _join(_sentence("Shown, as intended", shown), *_preventions(checks), audits)
     held = [_held(check) for check in checks if _is_worth_saying(check, checks)]
     return _sentence("As expected", held) or "All expectations were met."
 

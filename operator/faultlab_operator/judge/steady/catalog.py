@@ -85,6 +85,14 @@ _DECLARED: Final = (
     ),
 )
 STEADY: Final[Mapping[str, Check[Bounded]]] = {check.name: check for check in _DECLARED}
+AUDIT: Final = Check(
+    name="audit",
+    question="Did the assertions of this listener in the Locust file hold when the load had ended?",
+    held="the audit passed",
+    violated="the audit failed",
+    by=None,
+)
+"""`expect` does not name it: every audit of a Locust file is checked."""
 BY_ANOMALY: Final = {check.anomaly: name for name, check in STEADY.items() if check.anomaly}
 
 _DECLARED_OF_PODS: Final = (

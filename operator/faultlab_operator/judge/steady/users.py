@@ -8,7 +8,7 @@ import msgspec
 from faultlab.contract.load import LoadChange
 from faultlab.contract.locustfile.left_behind import describe_miss
 from faultlab.contract.run import ExceptionRecord, TableRecord, UserCounts
-from faultlab.contract.users import ENDING_LIMIT_S, USERS, Raised, UsersReport, describe_exception
+from faultlab.contract.users import USERS, Raised, UsersReport, describe_exception
 from faultlab.history.operations import NEMESIS
 from faultlab.history.table import StoredHistory
 from faultlab_operator.common.formatting import counted, seconds, times
@@ -31,7 +31,7 @@ class Users:
 
     def __init__(self, run: RecordedRun, timeline: Timeline, changes: Sequence[LoadChange]) -> None:
         self._record, self._timeline, self._changes = run.record, timeline, changes
-        self._report = _report_in(run)
+        self._report = report_in(run)
         self.exceptions = _by_line(self._report.exceptions)
 
     @property
@@ -133,7 +133,7 @@ class Users:
         return f"{what} ({times(raised.count)})"
 
     def _reported_at_end(self) -> Iterator[Reason]:
-        """A file that checks the service's data does so when the load ends, outside every period."""
+        """What went wrong when the load ended, outside every period. A failed audit is a check instead."""
         report = self._report
         for requests in report.failed_at_end[:MOST_TOLD]:
             what = f"{printable(requests.endpoint)} failed {times(requests.count)}"
@@ -143,7 +143,7 @@ class Users:
         if report.exit_code:
             yield doubts.REPORTED_AT_END.about(what=f"the exit code {report.exit_code}")
         if report.unfinished:
-            yield doubts.LISTENER_UNFINISHED.about(limit_s=ENDING_LIMIT_S)
+            yield doubts.LISTENER_UNFINISHED.about(limit_s=round(report.waited_s))
 
     def _classes_without_users(self) -> Iterator[Reason]:
         ran = {each.name for each in self._report.classes}
@@ -188,7 +188,8 @@ class Users:
                 yield doubts.LOAD_ENDED_EARLY.about(planned=planned, end=ended.message)
 
 
-def _report_in(run: RecordedRun) -> UsersReport:
+def report_in(run: RecordedRun) -> UsersReport:
+    """Returns an empty report if the history has none."""
     events = run.history.nemesis if isinstance(run.history, StoredHistory) else run.history
     for event in events:
         if event.process == NEMESIS and event.f == USERS:

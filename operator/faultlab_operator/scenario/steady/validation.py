@@ -12,6 +12,7 @@ from faultlab_operator.judge.steady.catalog import (
     STEADY,
     check_of,
 )
+from faultlab_operator.loads.locustfile import MOST_VARIABLES
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.resource import ScenarioSpec
 
@@ -23,6 +24,8 @@ def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[st
         yield "abortWhen watches a load, and this scenario has none: leave it out"
     if spec.load is not None and spec.load.reconnect_every is not None and not of_requests:
         yield "load.reconnectEvery is for the users of a service, and this load is a store's: leave it out"
+    if error := _audit_timeout_error(spec):
+        yield error
     if spec.expect is None and not of_requests:
         yield "expect may be left out only for a service: write for example expect: [{check: linearizable}]"
     for index, entry in enumerate(expect):
@@ -30,6 +33,17 @@ def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[st
             yield f"expect[{index}]: {error}"
     if of_requests and not any(check_of(entry) in (*STEADY, *OF_PODS) for entry in expect):
         yield f"expect: nothing is expected of the service: write at least one of {', '.join(STEADY)}"
+
+
+def _audit_timeout_error(spec: ScenarioSpec) -> str:
+    locustfile = None if spec.load is None else spec.load.locustfile
+    if spec.audit_timeout is None:
+        return ""
+    if locustfile is None:
+        return "auditTimeout is for the audits of a Locust file: give one with --locustfile, or leave it out"
+    if len(locustfile.env or {}) >= MOST_VARIABLES:
+        return f"auditTimeout takes one of the {MOST_VARIABLES} variables of load.locustfile.env: write fewer"
+    return ""
 
 
 def _entry_error(entry: ExpectEntry, *, of_requests: bool, has_faults: bool) -> str:

@@ -2,6 +2,7 @@
 
 Requests of that time are in no period of the run, so they are kept apart from the history. The process stays
 up to serve the history, so Locust would call the `quitting` listeners too late, and they are called here.
+So are those of `test_stop`: a load may stop by itself under a fault, and an audit has to wait for the heal.
 """
 
 import time
@@ -13,8 +14,12 @@ import gevent
 from locust import TaskSet, User
 from locust.env import Environment
 from locust.event import EventHook
+from locust.runners import MasterRunner, WorkerRunner
 
+from faultlab.contract.audits import GRACE_S
 from faultlab.contract.users import ENDING_LIMIT_S
+from faultlab.load.service.assertions import has_any_assertion
+from faultlab.load.service.audits import Auditor
 from faultlab.load.service.exceptions import NO_ERRORS
 from faultlab.load.service.outcomes import failure
 from faultlab.load.service.user_log import UserLog
@@ -22,6 +27,8 @@ from faultlab.load.service.user_log import UserLog
 ON_STOP_LIMIT_S: Final = 10
 """Users that are left after this time are killed: Locust would wait for `on_stop` without end."""
 POLL_S: Final = 0.05
+ALL_DRAINED: Final = "faultlab-all-drained"
+"""The master's message to a worker, once no worker has an open request."""
 
 Method = Callable[..., Any]
 
@@ -29,65 +36,141 @@ Method = Callable[..., Any]
 class Ending:
     """The end of one process's load. It does nothing unless it is attached."""
 
-    def __init__(self, log: UserLog) -> None:
+    def __init__(self, log: UserLog, timeout_s: float) -> None:
+        """`timeout_s` is the time for audits."""
         self.is_over = True
         """Whether the log has all that the file will report."""
         self._log = log
+        self._timeout_s = timeout_s
+        self._auditor = Auditor(log)
+        self._has_assertions = False
+        self._is_stop_due = False
+        """Whether Locust has fired `test_stop`, and its listeners have yet to be called."""
+        self._is_quitting = False
+        self._all_have_drained = False
         self._environment: Any = None
         self._is_running = False
         self._open_stops = 0
         self._reporting: list[Any] = []
         """The greenlets that are in `on_stop` or in a listener of the end."""
-        self._last_error: BaseException | None = None
         self._conclusion: Any = None
 
-    def attach(self, environment: Environment) -> None:
+    def attach(self, environment: Environment, is_ending: Callable[[], bool]) -> None:
+        """`is_ending` tells the end of the load from a stop on Locust's page, after which it may go on."""
         self._environment, self.is_over = environment, False
         events, runner = environment.events, environment.runner
         events.test_start.add_listener(self._on_test_start)
         runner.stop = self._stop(runner.stop)
         for hook in (events.test_stopping, events.test_stop):
             hook.fire = self._watched(hook.fire)
+        events.test_stop.fire = self._postponed(events.test_stop.fire, is_ending)
+        events.quitting.add_listener(self._on_quitting)
         for kind in (User, TaskSet):
             kind.run = self._run(kind.run)
+        self._has_assertions = has_any_assertion(self._log.source)
+        self._log.may_audit = self._may_audit
+        if isinstance(runner, WorkerRunner):
+            self._auditor.process = runner.worker_index
+            runner.register_message(ALL_DRAINED, self._on_all_drained)
+        elif isinstance(runner, MasterRunner):
+            self._auditor.process = "master"
 
     def take(self, error: BaseException) -> bool:
         """Logs an exception if the end of the load has led to it, and says whether it has."""
         if not self._is_reporting():
             return False
-        if error is not self._last_error:
-            self._last_error = error
-            self._log.raised(error, at_end=True)
+        if not self._auditor.take(error):
+            self._log.raised_at_end(error)
         return True
 
     def conclude(self, others_are_over: Callable[[], bool] = lambda: True) -> None:
-        """Waits for Locust to stop, then calls the `quitting` listeners. Bounded and repeatable."""
+        """Waits for Locust to stop, then calls the file's listeners. Bounded and repeatable."""
         if self.is_over:
             return
         if self._conclusion is None:
             self._conclusion = gevent.spawn(self._conclude, others_are_over)
-        self._conclusion.join(ENDING_LIMIT_S)
-        if not self.is_over:
-            self._log.unfinished = not self._conclusion.ready()
+        self._conclusion.join()
+
+    def _conclude(self, others_are_over: Callable[[], bool]) -> None:
+        try:
+            if not self._await_stop():
+                self._log.cut_off_after_s = ENDING_LIMIT_S
+                return
+            self._await_turn(others_are_over)
+            limit_s = self._timeout_s + GRACE_S
+            listeners = gevent.spawn(self._watched(self._call_listeners))
+            listeners.join(limit_s)
+            if not listeners.ready():
+                self._log.cut_off_after_s = limit_s
+                self._auditor.cut_off()
+        finally:
             self._log.exit_with(self._environment.process_exit_code)
             self.is_over = True
 
-    def _conclude(self, others_are_over: Callable[[], bool]) -> None:
-        kill_at = time.monotonic() + ON_STOP_LIMIT_S
-        while not self.is_over and (self._is_running or self._open_stops or not others_are_over()):
-            if time.monotonic() > kill_at:
+    def _await_stop(self) -> bool:
+        """Returns whether Locust has stopped this process's users in time."""
+        began = time.monotonic()
+        while self._is_running or self._open_stops:
+            waited_s = time.monotonic() - began
+            if waited_s > ENDING_LIMIT_S:
+                return False
+            if waited_s > ON_STOP_LIMIT_S:
                 self._environment.runner.user_greenlets.kill(block=False)
             gevent.sleep(POLL_S)
-        quitting, of_file = self._environment.events.quitting, EventHook()
-        for listener in list(quitting._handlers):
-            # Locust's own listeners end the process.
-            if str(getattr(listener, "__module__", "")).partition(".")[0] != "locust":
-                quitting.remove_listener(listener)
-                of_file.add_listener(listener)
-        try:
-            self._watched(of_file.fire)(environment=self._environment, reverse=True)
-        except SystemExit as wish:
-            self._log.exit_with(wish.code)
+        return True
+
+    def _await_turn(self, others_are_over: Callable[[], bool]) -> None:
+        """A worker's audit must not see the requests of another's users, and the master comes last."""
+        is_worker = isinstance(self._environment.runner, WorkerRunner)
+        limit_s = ENDING_LIMIT_S if is_worker else ENDING_LIMIT_S + self._timeout_s + GRACE_S
+        give_up_at = time.monotonic() + limit_s
+        while time.monotonic() < give_up_at:
+            if is_worker and (self._all_have_drained or not self._may_audit()):
+                return
+            if not is_worker and others_are_over():
+                return
+            gevent.sleep(POLL_S)
+
+    def _call_listeners(self) -> None:
+        """In Locust's order. The process stays up, so they are removed: Locust would call them again."""
+        environment, deadline = self._environment, time.monotonic() + self._timeout_s
+        events, arguments = environment.events, {"environment": environment}
+        is_stop_due, self._is_stop_due = self._is_stop_due, False
+        for listener in list(events.test_stop._handlers) if is_stop_due else ():
+            self._call(listener, arguments, deadline)
+        for listener in reversed(_of_file(events.quitting)):
+            events.quitting.remove_listener(listener)
+            self._call(listener, arguments, deadline)
+        for listener in _of_file(events.quit):
+            events.quit.remove_listener(listener)
+            self._call(listener, {"exit_code": environment.process_exit_code or 0}, deadline)
+
+    def _call(self, listener: Method, arguments: dict[str, Any], deadline: float) -> None:
+        if not self.is_over:  # An earlier listener may return after it was cut off.
+            self._auditor.run(listener, arguments, deadline)
+
+    def _may_audit(self) -> bool:
+        events = self._environment.events
+        return self._has_assertions and any(map(_of_file, (events.test_stop, events.quitting, events.quit)))
+
+    def _postponed(self, fire_test_stop: Method, is_ending: Callable[[], bool]) -> Method:
+        def fire(**arguments: Any) -> None:
+            if is_ending() and not (self.is_over or self._is_quitting):
+                self._is_stop_due = True
+            else:
+                fire_test_stop(**arguments)
+
+        return fire
+
+    def _on_quitting(self, environment: Environment, **_: Any) -> None:
+        """Locust ends the process before the lab has finished the load: nothing can be postponed any more."""
+        self._is_quitting = True
+        if self._is_stop_due:
+            self._is_stop_due = False
+            environment.events.test_stop.fire(environment=environment)
+
+    def _on_all_drained(self, **_: Any) -> None:
+        self._all_have_drained = True
 
     def _on_test_start(self, **_: Any) -> None:
         self._is_running = True
@@ -158,3 +241,12 @@ class Ending:
                 vars(owner).pop("on_stop", None)  # It refers to its owner, who could not be freed.
 
         return run
+
+
+def _of_file(hook: EventHook) -> list[Method]:
+    """The listeners without Locust's and the lab's own, which end the process."""
+    return [
+        listener
+        for listener in hook._handlers
+        if not f"{getattr(listener, '__module__', '')}.".startswith(("locust.", "faultlab."))
+    ]

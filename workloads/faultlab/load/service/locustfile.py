@@ -1,5 +1,6 @@
 """The locustfile of a load on a service: it offers Locust the classes of the user's own file."""
 
+import math
 import os
 import random
 import time
@@ -15,6 +16,7 @@ from locust.env import Environment
 from locust.runners import WorkerRunner
 from locust.util.load_locustfile import is_shape_class, is_user_class
 
+from faultlab.contract.audits import TIMEOUT_VARIABLE, timeout_in
 from faultlab.contract.load import LoadConfig, LoadStatus
 from faultlab.contract.locustfile.left_behind import with_misses
 from faultlab.load.coordinator import Coordinator
@@ -32,7 +34,7 @@ from faultlab.load.service import (
     tls,
 )
 from faultlab.load.service.connection_probe import ConnectionProbe
-from faultlab.load.service.ending import Ending
+from faultlab.load.service.ending import ALL_DRAINED, Ending
 from faultlab.load.service.errors import Source, Unusable
 from faultlab.load.service.masking import SECRETS, mask_pages
 from faultlab.load.service.settings import host_of
@@ -48,7 +50,8 @@ SOURCE = (
     else own_file.working_copy(CONFIG.locustfile, Path(CONFIG.data_dir))
 )
 LOG = UserLog(SOURCE, lambda: time.monotonic_ns() - START_NS)
-ENDING = Ending(LOG)
+AUDIT_TIMEOUT_S = timeout_in({} if CONFIG.locustfile is None else CONFIG.locustfile.env)
+ENDING = Ending(LOG, AUDIT_TIMEOUT_S)
 WANTED = WantedClasses()
 PROBE = ConnectionProbe(CONFIG, START_NS)
 
@@ -62,14 +65,15 @@ class _Coordinator(Coordinator[ServiceWorker]):
     def status(self) -> LoadStatus:
         status = super().status()
         message = status.message
+        of_workers = [report.users for report in self._reports.values() if report.users]
         if status.phase == "failed":
-            of_workers = [report.users for report in self.reports() if report.users]
             message = with_misses(message, merge_reports([LOG.report(), *of_workers]).misses)
         return msgspec.structs.replace(
             status,
             message=SECRETS.mask(message),
             set_aside=own_settings.set_aside(),
             secret_settings=None if CONFIG.locustfile is None else SECRETS.declared,
+            may_audit=LOG.may_audit() or any(report.may_audit for report in of_workers),
         )
 
     def finish(self) -> None:
@@ -88,6 +92,16 @@ class _Coordinator(Coordinator[ServiceWorker]):
     def _drain(self) -> None:
         PROBE.stop()
         super()._drain()
+
+    def _take_report(self, environment: Environment, msg: Any, **_: Any) -> None:
+        super()._take_report(environment, msg)
+        is_waiting = (
+            CONFIG.locustfile is not None
+            and self._closing
+            and self._reports[msg.node_id].phase == "finishing"
+        )
+        if is_waiting and all(each.drained or each.phase == "failed" for each in self.reports()):
+            environment.runner.send_message(ALL_DRAINED, client_id=msg.node_id)
 
     def _phase(self, phases: list[str]) -> Any:
         phase = super()._phase(phases)
@@ -114,7 +128,7 @@ def _on_init(environment: Environment, **_: Any) -> None:
         PROBE.start()
     # Without a page Locust ends the process by itself, with the file's listeners and its exit code.
     if CONFIG.locustfile is not None and not environment.parsed_options.headless:
-        ENDING.attach(environment)
+        ENDING.attach(environment, lambda: coordinator.phase == "finishing")
         WANTED.attach(environment)
     add_routes(coordinator, environment)
     if environment.web_ui is not None:
@@ -144,6 +158,7 @@ def _classes() -> dict[str, Any]:
         user = default_users.default_user(CONFIG, _take_turn)
         return {user.__name__: user}
     own_settings.set_variables(CONFIG.locustfile, host_of(CONFIG))
+    os.environ[TIMEOUT_VARIABLE] = str(math.ceil(AUDIT_TIMEOUT_S))
     names = own_file.names_in(SOURCE, CONFIG.locustfile.env.get("PYTHONPATH", ""))
     users = {name: value for name, value in names.items() if is_user_class(value)}
     shapes = {name: value for name, value in names.items() if is_shape_class(value)}

@@ -5,8 +5,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from faultlab.contract.audits import Audit
 from faultlab.contract.locustfile.left_behind import Miss
-from faultlab.contract.users import After, FailedAtEnd, Raised, UserClass, UsersReport
+from faultlab.contract.users import ENDING_LIMIT_S, After, FailedAtEnd, Raised, UserClass, UsersReport
 from faultlab.load.service.errors import Source, locate, message_of
 from faultlab.load.service.masking import SECRETS
 from faultlab.load.service.recorder import LONGEST_KEY
@@ -26,10 +27,14 @@ class UserLog:
         """The locustfile whose lines the report names."""
         self.completed_tasks: set[str] = set()
         self.needed_users: dict[str, int] = {}
-        self.unfinished = False
+        self.audits: list[Audit] = []
+        self.may_audit: Callable[[], bool] = bool
+        self.cut_off_after_s: float | None = None
+        """Set if the end of the load gave up waiting for a listener."""
         self.misses: Callable[[], tuple[Miss, ...]] = tuple
         """Returns the files that the locustfile has missed so far."""
         self._exit_code = 0
+        self._last_at_end: BaseException | None = None
         self._failed_at_end: dict[str, FailedAtEnd] = {}
         self._clock = clock
         self._classes: dict[str, UserClass] = {}
@@ -74,6 +79,12 @@ class UserLog:
             self._exceptions[key] = entry
         return entry
 
+    def raised_at_end(self, error: BaseException) -> None:
+        """Counts an exception of `on_stop` or of a listener once, although several places may report it."""
+        if error is not self._last_at_end:
+            self._last_at_end = error
+            self.raised(error, at_end=True)
+
     def failed_at_end(self, endpoint: str, error: str) -> None:
         """Counts a failed request of `on_stop` or of a listener, when the load ends."""
         endpoint = SECRETS.mask_name(endpoint)[:LONGEST_KEY]
@@ -94,9 +105,12 @@ class UserLog:
             tuple(self.completed_tasks),
             tuple(self._failed_at_end.values()),
             self._exit_code,
-            self.unfinished,
+            self.cut_off_after_s is not None,
             self.needed_users,
             self.misses(),
+            audits=tuple(self.audits),
+            may_audit=self.may_audit(),
+            waited_s=self.cut_off_after_s or ENDING_LIMIT_S,
         )
 
 
@@ -139,4 +153,7 @@ def merge_reports(reports: Sequence[UsersReport]) -> UsersReport:
         any(report.unfinished for report in reports),
         needed,
         tuple(misses.values()),
+        audits=tuple(audit for report in reports for audit in report.audits),
+        may_audit=any(report.may_audit for report in reports),
+        waited_s=next((report.waited_s for report in reports if report.unfinished), ENDING_LIMIT_S),
     )

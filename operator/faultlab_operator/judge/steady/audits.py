@@ -1,0 +1,185 @@
+"""Turns what the audits of a Locust file found into checks: one for each audit, over all processes. Pure.
+
+A failed audit is proof in any run, as a lost write is, even if the fault was never proven. So this is where
+an audit that may have been misled becomes `unknown`.
+"""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from faultlab.contract.audits import Audit
+from faultlab.contract.lesson import Damage
+from faultlab.contract.run import CheckRecord
+from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge import doubts
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.figures.catalog import Unmeasurable
+from faultlab_operator.judge.measurements import Measurements
+from faultlab_operator.judge.steady.catalog import AUDIT
+from faultlab_operator.judge.steady.checks import UNHEALTHY, SteadyState
+from faultlab_operator.judge.steady.periods import Period
+from faultlab_operator.judge.steady.requests import Request, printable, status_of
+from faultlab_operator.judge.steady.users import report_in
+from faultlab_operator.judge.windows import load_end
+from faultlab_operator.runs.record import RunRecord
+
+LAST_NS: Final = 2 * NS_PER_S
+"""The requests of this last part of the load show whether the service was well when the audits began."""
+WAITED_NS: Final = NS_PER_S
+"""A load takes less than this to end, unless the lab waits for the service."""
+FEWEST_ERRORS: Final = 3
+MOST_MESSAGES: Final = 3
+MORE_TIME: Final = "a longer settle or auditTimeout gives it more time"
+MISLEADING: Final = (
+    doubts.INTERRUPTED,
+    doubts.HISTORY_INCOMPLETE,
+    doubts.NO_OPERATIONS,
+    doubts.HEAL_UNVERIFIED,
+    doubts.LOAD_CHANGED,
+    doubts.MISSING_FILES,
+    doubts.LOAD_BROKEN,
+)
+"""After these, a fault may still have been active, or the file's own records may be wrong."""
+
+
+def check_audits(measured: Measurements, steady: SteadyState, reasons: Sequence[Reason]) -> list[CheckRecord]:
+    """Returns the checks in the order of the file. `reasons` are the run's doubts."""
+    by_listener: dict[tuple[str, int, str], list[Audit]] = {}
+    for audit in report_in(measured.run).audits:
+        by_listener.setdefault((audit.file, audit.line, audit.name), []).append(audit)
+    if not by_listener:
+        return []
+
+    if any(reason.doubt in MISLEADING for reason in reasons):
+        obstacle = "the run went wrong before it began"
+    elif down := _pods_down(measured.record) or _requests_down(measured, steady):
+        obstacle = f"the service had not recovered when it began: {down}; {MORE_TIME}"
+    else:
+        obstacle = ""
+
+    functions = [function for _, _, function in by_listener]
+    checks = []
+    for (file, line, function), audits in sorted(by_listener.items()):
+        name = _name(function, file, line, is_unique=functions.count(function) == 1)
+        checks.append(_check(name, audits, obstacle))
+    return checks
+
+
+def describe_wait(measured: Measurements, steady: SteadyState, checks: Sequence[CheckRecord]) -> list[str]:
+    """For the story, whose last period may end with a service that has yet to recover."""
+    operations = measured.run.operations
+    is_decided = any(check.check == AUDIT.name and check.result != "unknown" for check in checks)
+    if not is_decided or operations[-1].start < steady.timeline.end_ns + WAITED_NS:
+        return []
+    return ["After the last period the load went on until the service had recovered. Then the audits ran."]
+
+
+def _name(function: str, file: str, line: int, *, is_unique: bool) -> str:
+    """`audit nothing_is_lost`. A listener without a telling name is known by its place."""
+    if not is_unique or function in ("_", "<lambda>"):
+        return printable(f"{AUDIT.name} {file}:{line}")
+    return AUDIT.name if function == AUDIT.name else printable(f"{AUDIT.name} {function}")
+
+
+def _check(name: str, audits: Sequence[Audit], obstacle: str) -> CheckRecord:
+    """`audits` are the results of one listener in all processes that ran it."""
+    time_ms = max(audit.time_ms for audit in audits)
+    failed = [audit for audit in audits if audit.outcome == "failed"]
+    undecided = next(filter(None, map(_why_undecided, audits)), "")
+
+    if failed:
+        clause = _messages(failed)
+        message = f"{clause} ({_where(failed)})"
+        if not obstacle and _only_the_master_disagrees(failed, audits):
+            obstacle = (
+                "that assertion held in the workers. The master runs no users, and knows nothing of what "
+                "they did: let the audit return at once there"
+            )
+        if not obstacle:
+            damage = Damage(1, "count", clause)
+            return CheckRecord(name, "fail", 0, time_ms, message, check=AUDIT.name, damage=damage)
+        undecided = f'it found "{clause}", but {obstacle}'
+    elif obstacle and not undecided:
+        undecided = f"it found nothing wrong, but {obstacle}"
+
+    if undecided:
+        return CheckRecord(name, "unknown", 0, time_ms, undecided, check=AUDIT.name)
+    message = "no assertion failed when the load had ended"
+    return CheckRecord(name, "pass", 0, time_ms, message, check=AUDIT.name, held=f"the {name} passed")
+
+
+def _why_undecided(audit: Audit) -> str:
+    """Empty for an audit that passed or failed."""
+    text = _one_line(audit.message)
+    match audit.outcome:
+        case "unanswered":
+            return f"it could not read the service, which may still have been down ({text})"
+        case "crashed":
+            return f"it crashed with {text}"
+        case "unfinished":
+            return "it did not finish in time"
+    return ""
+
+
+def _messages(failed: Sequence[Audit]) -> str:
+    """Each worker knows only its own users, so their messages may differ, and all of them count."""
+    messages = list(dict.fromkeys(_one_line(audit.message).removesuffix(".") for audit in failed))
+    return "; ".join(messages[:MOST_MESSAGES])
+
+
+def _where(failed: Sequence[Audit]) -> str:
+    """`locustfile.py, line 12, in 2 workers`."""
+    workers = {audit.process for audit in failed if isinstance(audit.process, int)}
+    processes = [counted(len(workers), "worker")] if workers else []
+    if any(audit.process == "master" for audit in failed):
+        processes.append("the master")
+    place = printable(failed[0].place)
+    return f"{place}, in {names(processes)}" if processes else place
+
+
+def _only_the_master_disagrees(failed: Sequence[Audit], audits: Sequence[Audit]) -> bool:
+    """As with `assert ORDERS`. An assertion that only the master reaches is meant for it, and counts."""
+    if any(audit.process != "master" for audit in failed):
+        return False
+    return any(failed[0].place in audit.reached for audit in audits if audit.process != "master")
+
+
+def _pods_down(record: RunRecord) -> str:
+    """Names a workload without any ready pod. Requests do not show that a queue's consumer is missing."""
+    unready = {each.pod for each in record.unready} | {each.pod for each in record.crashes}
+    members = {pod for pods in record.members.values() for pod in pods}
+    serving = {record.workloads.get(pod, pod) for pod in members - unready}
+    down = sorted({record.workloads.get(pod, pod) for pod in unready} - serving)
+    return f"{down[0]} was not ready" if down else ""
+
+
+def _requests_down(measured: Measurements, steady: SteadyState) -> str:
+    """Describes the load's last requests, if clearly more of them went unserved than before the fault."""
+    operations = measured.run.operations
+    # A load that ended by itself may have done so under a fault, long before the audits.
+    if not operations or load_end(measured.load_changes):
+        return ""
+    end_ns = operations[-1].start + 1
+    period = Period((Window(max(0, end_ns - LAST_NS), end_ns),), max(end_ns, steady.timeline.end_ns))
+    last = list(steady.requests.of(period))
+    unserved = sum(map(_is_unserved, last))
+    usual = 0.0
+    with suppress(Unmeasurable):
+        usual = steady.tally("before").error_rate or 0.0
+    if unserved >= min(FEWEST_ERRORS, len(last)) and unserved > (usual + UNHEALTHY) * len(last):
+        return f"{unserved:,} of the load's last {counted(len(last), 'request')} failed"
+    return ""
+
+
+def _is_unserved(request: Request) -> bool:
+    """A 404, or an answer that the file rejects, may be the very damage that the audit is to find."""
+    status = status_of(request.operation)
+    return request.failed and (request.hung or status is None or status >= 500)
+
+
+def _one_line(text: str) -> str:
+    """Like `printable`, but the load has already limited the length of a message."""
+    return "".join(letter if letter.isprintable() else " " for letter in text)

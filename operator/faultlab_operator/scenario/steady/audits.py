@@ -1,0 +1,48 @@
+"""When the audits of a Locust file may begin, and how long the run waits for them. Pure."""
+
+from typing import Final
+
+from faultlab.contract.audits import DEFAULT_TIMEOUT_S, GRACE_S
+from faultlab.contract.load import LoadStatus
+from faultlab_operator.scenario.resource import ScenarioSpec
+from faultlab_operator.scenario.world import Observation
+
+TOLERATED_ERRORS: Final = 0.05
+"""The share of recent requests that may fail. The judge tolerates more, so that it agrees with this."""
+
+
+def timeout_s(spec: ScenarioSpec) -> float:
+    return DEFAULT_TIMEOUT_S if spec.audit_timeout is None else spec.audit_timeout.seconds
+
+
+def awaits_recovery(spec: ScenarioSpec, seen: Observation, waited_s: float) -> bool:
+    """Whether the load should go on for now, because its audits would find the service still down.
+
+    These requests are in no period, so the wait changes the result of no bound.
+    """
+    status = seen.load.status
+    if status is None or not status.may_audit or waited_s >= _recovery_limit_s(spec):
+        return False
+    are_ready = all(system.ready for system in seen.systems.values())
+    return not (are_ready and _is_serving(status))
+
+
+def audits_limit_s(spec: ScenarioSpec) -> float:
+    """Returns the longest time that audits add to the end of a load."""
+    if spec.load is None or spec.load.locustfile is None:
+        return 0.0
+    turns = 1 if spec.load.workers == 1 else 2  # The master's listeners run after those of the workers.
+    return _recovery_limit_s(spec) + turns * (timeout_s(spec) + GRACE_S)
+
+
+def _recovery_limit_s(spec: ScenarioSpec) -> float:
+    return max(DEFAULT_TIMEOUT_S, timeout_s(spec))
+
+
+def _is_serving(status: LoadStatus) -> bool:
+    pace = status.pace
+    if pace is None or status.phase != "running":
+        return True  # Nobody asks any more, so there is nothing to learn by waiting.
+    if not pace.operations_per_second:
+        return not status.longest_wait_ms
+    return pace.errors_per_second <= TOLERATED_ERRORS * pace.operations_per_second

@@ -1,0 +1,48 @@
+"""What the audits of a Locust file found, and how long they may take.
+
+An audit is a listener that runs when the load has ended, and that asserts something.
+"""
+
+import math
+from collections.abc import Mapping
+from typing import Final, Literal
+
+import msgspec
+
+TIMEOUT_VARIABLE: Final = "FAULTLAB_AUDIT_TIMEOUT"
+"""In `locustfile.env`: the scenario's `auditTimeout` in seconds. A listener finds what is left of it."""
+DEFAULT_TIMEOUT_S: Final = 30.0
+GRACE_S: Final = 10.0
+"""The listeners are cut off this much later, so that one which waits for all of its time can still assert."""
+
+Outcome = Literal["passed", "failed", "unanswered", "crashed", "unfinished"]
+"""`unanswered`: one of its calls met a server error or got no answer, so its assertions prove nothing."""
+
+
+class Audit(msgspec.Struct, frozen=True, rename="camel"):
+    """What one audit found in one of the load's processes."""
+
+    name: str
+    """Of its function."""
+    file: str
+    line: int
+    """Where it is defined."""
+    outcome: Outcome
+    message: str = ""
+    """That of the failed assertion, the error of the unanswered call, or the type of the exception."""
+    place: str = ""
+    """Of the failed assertion: `locustfile.py, line 12`."""
+    reached: tuple[str, ...] = ()
+    """The places of all assertions that it got to."""
+    process: int | Literal["master"] | None = None
+    """A worker's number. None if the load has only one process."""
+    time_ms: float = 0.0
+
+
+def timeout_in(variables: Mapping[str, str]) -> float:
+    """Returns the seconds that a Locust file's variables give to its audits."""
+    try:
+        seconds = float(variables.get(TIMEOUT_VARIABLE, DEFAULT_TIMEOUT_S))
+    except ValueError:
+        return DEFAULT_TIMEOUT_S
+    return seconds if 0 <= seconds < math.inf else DEFAULT_TIMEOUT_S

@@ -1,0 +1,140 @@
+"""Watches a listener while it runs: which assertions it reaches, and whether its calls get an answer.
+
+A listener may use any client, and may swallow that client's errors: `if not get(url).ok: lost.append(id)`
+takes a service that is down for one that has lost everything. So this traces the user's functions, as a
+debugger does, and looks at what their calls into libraries return or raise.
+"""
+
+import inspect
+import os
+import sys
+from collections.abc import Hashable
+from contextlib import suppress
+from types import FrameType, TracebackType
+from typing import Any, Final
+
+from faultlab.load.service.assertions import assertions_in, has_assertion
+from faultlab.load.service.errors import Source
+from faultlab.load.service.outcomes import failure, is_unanswered
+
+TRY_AGAIN: Final = frozenset({408, 429})
+"""Like 5xx, these statuses say nothing about the data that was asked for."""
+MOST_CALLS: Final = 10_000
+"""Further calls without an answer stay so, even if they are repeated with success."""
+MOST_PLACES: Final = 200
+
+
+class ListenerTrace:
+    """Covers all greenlets from `start` to `stop`, so also those that the listener spawns."""
+
+    def __init__(self, source: Source) -> None:
+        self.has_assertion = False
+        """Whether a function that ran has an assertion, reached or not."""
+        self.got_response = False
+        self._source = source
+        self._reached: set[tuple[str, int]] = set()
+        self._unanswered: dict[Hashable, str] = {}
+        """The error of each call that has not been repeated with success."""
+
+    def start(self) -> None:
+        sys.settrace(self._on_call)
+
+    def stop(self) -> None:
+        sys.settrace(None)
+
+    @property
+    def unanswered(self) -> str:
+        """The error of the first call that never got an answer; empty if all did."""
+        return next(iter(self._unanswered.values()), "")
+
+    @property
+    def reached(self) -> tuple[str, ...]:
+        """The places of the assertions that ran."""
+        folder = self._source.file.parent
+        first = sorted(self._reached)[:MOST_PLACES]
+        return tuple(place_of(os.path.relpath(file, folder), line) for file, line in first)
+
+    def _on_call(self, frame: FrameType, _event: str, _argument: Any) -> Any:
+        if self._is_own(frame):
+            frame.f_trace_lines = has_assertion(frame.f_code)
+            self.has_assertion |= frame.f_trace_lines
+            return self._in_own_code
+        is_called_by_user = frame.f_back is not None and self._is_own(frame.f_back)
+        # HTTP clients name their central method so. In `pool.map(session.get, urls)` a library calls it.
+        if is_called_by_user or frame.f_code.co_name == "request":
+            frame.f_trace_lines = False
+            return self._in_library
+        return None
+
+    def _in_own_code(self, frame: FrameType, event: str, argument: Any) -> Any:
+        file = frame.f_code.co_filename
+        if event == "line" and frame.f_lineno in assertions_in(file):
+            self._reached.add((file, frame.f_lineno))
+        elif event == "exception":
+            _, error, traceback = argument
+            self._raised(error, traceback)
+        return self._in_own_code
+
+    def _in_library(self, frame: FrameType, event: str, result: Any) -> Any:
+        if event == "return":
+            status = _status_of(result)
+            self.got_response |= status is not None
+            if error := _error_of(status):
+                self._note(_call_of(frame), error)
+            elif self._unanswered and (call := _call_of(frame)) is not None:
+                # A frame that raises returns too. Its caller then gets the exception, and notes it again.
+                self._unanswered.pop(call, None)
+        return self._in_library
+
+    def _raised(self, error: BaseException, traceback: TracebackType | None) -> None:
+        callee = traceback.tb_next.tb_frame if traceback and traceback.tb_next else None
+        # gevent.Timeout is no Exception. With it, a listener limits its own wait.
+        if not isinstance(error, Exception) or (callee is not None and self._is_own(callee)):
+            return
+        text = failure(error, None)[1] if is_unanswered(error) else _error_of(_status_of(error))
+        if text:
+            self._note(None if callee is None else _call_of(callee), text)
+
+    def _note(self, call: Hashable, error: str) -> None:
+        self._unanswered.setdefault(call if len(self._unanswered) < MOST_CALLS else None, error)
+
+    def _is_own(self, frame: FrameType) -> bool:
+        return self._source.has(frame.f_code.co_filename)
+
+
+def place_of(file: str, line: int | None) -> str:
+    return f"{file}, line {line}"
+
+
+def _call_of(frame: FrameType) -> Hashable:
+    """Identifies a call by its function and what it asks for, such as a URL, a key or a query with values.
+
+    Returns None if no text is among the arguments: such calls cannot be told apart.
+    """
+    arguments = inspect.getargvalues(frame)
+    values = [arguments.locals.get(name) for name in arguments.args]
+    if not any(isinstance(each, str | bytes) for each in values):
+        return None
+    plain = [each for each in values if type(each) in (str, bytes, int, tuple, list, dict)]
+    with suppress(Exception):  # The items of a container are anybody's objects.
+        return frame.f_code, hash(repr(plain))
+    return None
+
+
+def _status_of(value: object) -> int | None:
+    """The status of any HTTP client's response, or of urllib's HTTPError. None for other values."""
+    kind = type(value).__name__
+    if "Response" not in kind and kind != "HTTPError":
+        return None
+    for name in ("status_code", "status"):
+        with suppress(Exception):  # An exception here would be raised in the listener.
+            if isinstance(status := getattr(value, name), int):
+                return status
+    return None
+
+
+def _error_of(status: int | None) -> str:
+    """Empty for a status with which the service has answered the question, as 404 does."""
+    if status == 0:  # Locust's clients return this in place of an exception.
+        return "no answer"
+    return f"status: {status}" if status is not None and (status >= 500 or status in TRY_AGAIN) else ""
