@@ -28,6 +28,7 @@ OF_A_SCENARIO: Final = frozenset(
         "failures",
         "requestTimeout",
         "auditTimeout",
+        "endpointTimeouts",
         "abortWhen",
         "cleanup",
         "timeout",

@@ -110,6 +110,10 @@ def _masked(masker: Masker, node: Any, is_text: bool = False, known: Collection[
             result[field] = masker.mask_value(node["name"], value)  # A container's variable, or a header.
         elif field == "expect" and isinstance(value, list):
             result[field] = _masked_expectations(masker, value)
+        elif field == "endpointTimeouts" and isinstance(value, list):
+            # The load numbers these endpoints after those of the expectations.
+            earlier = node["expect"] if isinstance(node.get("expect"), list) else []
+            result[field] = _masked_expectations(masker, [*earlier, *value])[len(earlier) :]
         elif field in ("command", "args") and isinstance(value, list):
             result[field] = _masked_arguments(masker, value)
         elif field in _BY_NAME and isinstance(value, Mapping):

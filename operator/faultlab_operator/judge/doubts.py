@@ -328,6 +328,28 @@ NEVER_SERVED: Final = Doubt(
     remedy="repair the endpoint, or the request for it",
     invalidates=False,
 )
+ANSWERS_TOO_LATE: Final = Doubt(
+    name="answersTooLate",
+    condition="An endpoint gave good answers, but always after its timeout, even before the fault.",
+    words="an endpoint was always late, so the fault could not show there: {advice}",
+    remedy="give the endpoint a timeout in `endpointTimeouts`, or raise `requestTimeout`",
+    invalidates=False,
+)
+STILL_OPEN: Final = Doubt(
+    name="stillOpen",
+    condition="The load ended while a request with a long timeout had waited for longer than any answer.",
+    words="a request for {endpoint} had waited {waited} when the load ended, and its timeout is {timeout}, "
+    "so it may have hung: {remedy}",
+    remedy="let the load and the scenario's `timeout` last longer, or shorten the endpoint's timeout",
+    invalidates=False,
+)
+TIMEOUT_UNUSED: Final = Doubt(
+    name="timeoutUnused",
+    condition="No request matched an entry of `endpointTimeouts` that is shorter than `requestTimeout`.",
+    words="no request went to {endpoint}, so its shorter timeout was never applied: {remedy}",
+    remedy="name the endpoint in `endpointTimeouts` as the verdict lists it",
+    invalidates=False,
+)
 REPORTED_AT_END: Final = Doubt(
     name="reportedAtEnd",
     condition="When the load ended, the Locust file reported a failed request, an exit code, or an "

@@ -23,6 +23,7 @@ from faultlab.contract.load import (
 from faultlab.contract.locustfile.variables import INDEX_VARIABLE, SECRET_VARIABLES
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.ports import LOCUST_PORT
+from faultlab.contract.timeouts import TIMEOUTS, Timeouts
 from faultlab_operator.children.common import (
     CONTAINER_SECURITY,
     POD_SECURITY,
@@ -185,7 +186,16 @@ def load_config(
         transactions=spec.transactions.settings() if spec.transactions else None,
         connection_probe=False if spec.connection_probe is False else msgspec.UNSET,
         reconnect_every_ms=msgspec.UNSET if spec.reconnect_every is None else round(spec.reconnect_every.ms),
+        timeouts=_timeouts(load),
     )
+
+
+def _timeouts(load: LoadTest) -> Timeouts | msgspec.UnsetType:
+    """Those of the load's Scenario. A LoadTest by itself judges nothing, and has none."""
+    try:
+        return msgspec.json.decode(load.metadata.annotations[TIMEOUTS], type=Timeouts)
+    except (KeyError, msgspec.DecodeError):
+        return msgspec.UNSET
 
 
 def load_children(

@@ -124,6 +124,11 @@ class Invocation(msgspec.Struct, frozen=True, rename="camel"):
     side_effects: tuple[str, ...] = ()
 
 
+class EndpointTimeout(msgspec.Struct, frozen=True):
+    endpoint: str
+    timeout: str
+
+
 class RecordedSpec(msgspec.Struct, frozen=True, rename="camel"):
     """A Scenario's spec as it ran."""
 
@@ -139,6 +144,7 @@ class RecordedSpec(msgspec.Struct, frozen=True, rename="camel"):
     expect: tuple[ExpectEntry, ...] = ()
     failures: tuple[str, ...] = ()
     request_timeout: str | None = None
+    endpoint_timeouts: tuple[EndpointTimeout, ...] = ()
     alternatives: tuple[Alternative, ...] = ()
     unpreventable: str = ""
     invocation: Invocation = Invocation()

@@ -4,9 +4,12 @@ import json
 from collections.abc import Collection, Mapping
 from typing import Any, Final
 
+import msgspec
+
 from faultlab.contract.audits import TIMEOUT_VARIABLE
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.locustfile.masking import ENDPOINTS, SYSTEM_SECRETS
+from faultlab.contract.timeouts import TIMEOUTS
 from faultlab_operator.children.common import owner_reference
 from faultlab_operator.common.masking import Secrets
 from faultlab_operator.core import Cache, Key
@@ -20,6 +23,8 @@ from faultlab_operator.scenario.nemesis.spec import catalog
 from faultlab_operator.scenario.nemesis.targets import drawn_spec
 from faultlab_operator.scenario.raw.manifests import is_plain, plain_spec
 from faultlab_operator.scenario.resource import Scenario, SystemManifest
+from faultlab_operator.scenario.steady.guards import SILENT_START_S
+from faultlab_operator.scenario.steady.timeouts import timeouts_of
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.reference import SystemReference
 
@@ -121,7 +126,12 @@ def load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
             }
         _add_system_secrets(spec["locustfile"], scenario)
         _add_endpoints(spec["locustfile"], scenario)
-    return _owned(scenario, "LoadTest", load.system.name, spec)
+    timeouts = timeouts_of(scenario.spec)
+    annotations = None
+    # A shorter `requestTimeout` changes nothing in the load.
+    if timeouts.endpoints_ms or timeouts.request_ms > SILENT_START_S * 1000:
+        annotations = {TIMEOUTS: msgspec.json.encode(timeouts).decode()}
+    return _owned(scenario, "LoadTest", load.system.name, spec, annotations=annotations)
 
 
 def _add_system_secrets(locustfile: dict[str, Any], scenario: Scenario) -> None:
@@ -137,8 +147,10 @@ def _add_system_secrets(locustfile: dict[str, Any], scenario: Scenario) -> None:
 
 
 def _add_endpoints(locustfile: dict[str, Any], scenario: Scenario) -> None:
-    """Tells the load which endpoints the expectations name, as many as fit into one variable."""
-    endpoints = list(dict.fromkeys(each.endpoint for each in scenario.spec.expectations if each.endpoint))
+    """Tells the load which endpoints the scenario names, as many as fit into one variable."""
+    named = [each.endpoint for each in scenario.spec.expectations if each.endpoint]
+    named += [each.endpoint for each in scenario.spec.endpoint_timeouts or ()]
+    endpoints = list(dict.fromkeys(named))
     while len(json.dumps(endpoints)) > LONGEST_VALUE:
         endpoints.pop()
     variables = locustfile.get("env") or {}

@@ -32,6 +32,7 @@ from faultlab_operator.scenario.steady.guards import (
     lacks_requests,
     settle_s,
 )
+from faultlab_operator.scenario.steady.timeouts import awaits_first_answers, awaits_last_answers
 from faultlab_operator.scenario.wait_reasons import hopeless_reason, timeout_reason
 from faultlab_operator.scenario.world import (
     MAX_REASONS,
@@ -235,8 +236,10 @@ def _warm_up_running(context: _Context, status: LoadStatus) -> Step:
     left_s = _warm_up_left_s(spec, status)
     may_extend = -left_s < WARM_UP_TIMEOUT_S
     if load.of_requests:
-        if dead := dead_start(status, may_extend=may_extend):
+        if dead := dead_start(spec, status, may_extend=may_extend):
             return context.break_off(dead)
+        if left_s <= 0 and awaits_first_answers(spec, status):
+            return context.wait()
     elif may_extend and (lower := reduced_rate(spec, status, load.late_ms)) is not None:
         return context.wait(OfferAtMost(lower))
     if left_s > 0 or (may_extend and (_is_too_slow(context, status) or load.write_problem)):
@@ -463,8 +466,9 @@ def _settle(context: _Context) -> Step:
     if not cut_short and _timed_out(context.spec, context.progress, context.now):
         cut_short = timeout_reason(context.spec, "Settle", context.seen)
     if left <= 0:
-        waits = not cut_short and awaits_readiness(context.spec, context.seen)
-        return context.wait() if waits else context.on_to("FinalRead")
+        waits = awaits_readiness(context.spec, context.seen)
+        waits = waits or awaits_last_answers(context.spec, context.seen.load.status, -left)
+        return context.wait() if waits and not cut_short else context.on_to("FinalRead")
     if cut_short:
         return context.on_to("FinalRead", cut_short)
     return context.wait(requeue_after_s=min(left, POLL_INTERVAL_S))

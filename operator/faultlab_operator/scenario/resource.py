@@ -27,7 +27,7 @@ from faultlab_operator.resources.duration import Duration, cel_pattern
 from faultlab_operator.scenario.alternatives.spec import MAX_ALTERNATIVES, Alternative, Invocation
 from faultlab_operator.scenario.expectation import Expectation, default_expectations
 from faultlab_operator.scenario.nemesis.spec import Nemesis
-from faultlab_operator.scenario.steady.spec import FAILURES, AbortWhen, Failure
+from faultlab_operator.scenario.steady.spec import FAILURES, AbortWhen, EndpointTimeout, Failure
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.reference import SystemReference, kinds_of_systems
 
@@ -282,6 +282,10 @@ class ScenarioSpec(Model):
         "default 30s, in addition to timeout. They find the seconds that are left in "
         "`FAULTLAB_AUDIT_TIMEOUT`, and are cut off 10s later. Before they begin, the load goes on until the "
         "service has recovered, for at most this long or 30s, whichever is longer.",
+    )
+    endpoint_timeouts: Annotated[list[EndpointTimeout], Field(max_length=32)] | None = Field(
+        default=None,
+        description="Replaces requestTimeout for single endpoints of a service, such as a long poll.",
     )
     abort_when: AbortWhen | None = None
     cleanup: Literal["always", "onPass", "never"] = Field(

@@ -162,7 +162,7 @@ def _hung(run: Run, seen: service.Seen) -> bool:
     answer = seen.call.completion
     if answer is None or answer["time"] > seen.end or answer.get("error", "").startswith("timeout"):
         return True
-    return seen.end - service.due(seen.call) > service.nanoseconds(_spec(run).get("requestTimeout", "2s"))
+    return seen.end - service.due(seen.call) > service.timeout_of(run, seen.call)
 
 
 def _availability(run: Run, requests: list[service.Seen], windows: list[Window]) -> float:

@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from functools import lru_cache
 from itertools import pairwise
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .files import Call, Fault, Run
 from .rules import Values, length, moment, rule
@@ -26,9 +26,19 @@ class Seen(NamedTuple):
     timed: bool
 
 
-def _spec(run: Run) -> tuple[list[str], int]:
-    spec = json.loads((run.directory / "run.json").read_text())["spec"]
-    return spec.get("failures", ["status", *WORDS]), nanoseconds(spec.get("requestTimeout", "2s"))
+@lru_cache(maxsize=8)
+def _spec(run: Run) -> dict[str, Any]:
+    spec: dict[str, Any] = json.loads((run.directory / "run.json").read_text())["spec"]
+    return {"failures": ["status", *WORDS], "requestTimeout": "2s", "endpointTimeouts": [], **spec}
+
+
+def timeout_of(run: Run, call: Call) -> int:
+    """Knows the endpoints that are named by their path, with or without the method."""
+    path = str(call.invoke.get("key")).split("?")[0]
+    for entry in _spec(run)["endpointTimeouts"]:
+        if entry["endpoint"] in (path, path.split(" ")[-1]):
+            return nanoseconds(entry["timeout"])
+    return nanoseconds(_spec(run)["requestTimeout"])
 
 
 def nanoseconds(text: str) -> int:
@@ -48,15 +58,16 @@ def load_end(run: Run) -> int:
 
 @lru_cache(maxsize=8)  # Most sentences of a run are about the same few periods.
 def requests_in(run: Run, start: int, end: int, cutoff: int, *, is_fault: bool) -> list[Seen]:
-    failures, timeout = _spec(run)
+    failures, usual = _spec(run)["failures"], nanoseconds(_spec(run)["requestTimeout"])
     found = []
     for call in run.calls:
+        timeout = timeout_of(run, call)
         answered = call.completion is not None and call.end <= cutoff
         until = call.end if answered else cutoff
         # A shape took its user away, so the answer might still have come.
         answered = answered and (call.completion or {}).get("error") != USER_STOPPED
         late = until - due(call) > timeout
-        reaches_in = until > start if is_fault else until - start >= timeout
+        reaches_in = until > start if is_fault else until - start >= usual
         if call.start >= end or not (call.start >= start or reaches_in) or not (answered or late):
             continue
         last = call.completion if answered and call.completion else {"type": "info", "error": "timeout"}
@@ -158,7 +169,11 @@ def first_error(run: Run, match: re.Match[str]) -> Values:
 def _slow(run: Run) -> int:
     start = math.ceil((run.calls[0].start + 10**9) / 10**8) / 10
     before = _period(run, f"From {start} s until the first fault")
-    times = sorted(each.end - due(each.call) for each in before if each.timed)
+    longest = nanoseconds(_spec(run)["requestTimeout"])
+    prompt = (each for each in before if timeout_of(run, each.call) <= longest)
+    times = sorted(each.end - due(each.call) for each in prompt if each.timed)
+    if not times:
+        return 10**8
     usual = times[math.ceil(len(times) * 95 / 100) - 1]
     return max(2 * usual, usual + 10**8)
 

@@ -88,6 +88,12 @@ def checkout(_request):
     return 200, {"items": LAST_KNOWN}
 
 
+def changes(_request):
+    """A long poll."""
+    time.sleep(4)
+    return 200, {"items": []}
+
+
 def login(_request):
     token = f"signed-{len(sessions)}"
     sessions.add(token)
@@ -100,14 +106,17 @@ def account(request):
     return (200, {"items": LAST_KNOWN}) if is_valid else (401, {"error": "log in first"})
 
 
-ROUTES = {f"/{route.__name__}": route for route in (items, pooled, guarded, visits, checkout, login, account)}
+ROUTES = {
+    f"/{route.__name__}": route
+    for route in (items, pooled, guarded, visits, checkout, login, account, changes)
+}
 
 
 class Handler(BaseHTTPRequestHandler):
     protocol_version, wbufsize = "HTTP/1.1", -1
 
     def do_GET(self):
-        status, content = ROUTES.get(self.path, home)(self)
+        status, content = ROUTES.get(self.path.partition("?")[0], home)(self)
         body = json.dumps(content).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))

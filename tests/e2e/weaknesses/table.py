@@ -145,6 +145,19 @@ def jobs_acknowledged_too_early(weak: bool) -> Document:
     return of_example("jobs", f"env.ACK={'early' if weak else 'late'}")
 
 
+@row("answered well after up to .* later than requestTimeout", "Inconclusive")
+def long_poll(weak: bool) -> Document:
+    spec = of_service(shop("", weak), "polls", "/items", PAUSE_STOCK, FEW_ERRORS, RECOVERS)
+    return spec if weak else {**spec, "endpointTimeouts": [{"endpoint": "GET /changes", "timeout": "10s"}]}
+
+
+@row(r"^locustfile.py, line \d+ blocked the load .*init_gevent", "Inconclusive")
+def grpc_blocks_the_load(weak: bool) -> Document:
+    spec = of_service(shop("", weak), "blocks", "/items", PAUSE_STOCK, FEW_ERRORS)
+    spec["load"]["locustfile"]["env"] |= {"BLOCKS": "yes"} if weak else {}
+    return spec
+
+
 @row("^acknowledgedWritesKept")
 def no_persistence(weak: bool) -> Document:
     """A kubelet lists the exporter's status first."""

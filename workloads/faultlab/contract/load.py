@@ -20,6 +20,7 @@ from typing import Final, Literal
 import msgspec
 
 from faultlab.contract.member import PeerAddress
+from faultlab.contract.timeouts import Timeouts
 
 TOKEN_DIGEST: Final = "FAULTLAB_LOAD_TOKEN_SHA256"
 """The environment variable with the digest of the token that allows changing a load's addresses. Clients send
@@ -251,11 +252,13 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     locustfile: Locustfile | None = None
     """For SERVICE_PROTOCOLS. Without one each user asks for `/`, or connects and hangs up."""
     transactions: TransactionSettings | None = None
-    # These two are left out of the file unless they are set, because an earlier load refuses unknown fields.
+    # These are left out of the file unless they are set, because an earlier load refuses unknown fields.
     connection_probe: bool | msgspec.UnsetType = msgspec.UNSET
     """False turns off the probe of new connections: see `faultlab.contract.connections`."""
     reconnect_every_ms: int | msgspec.UnsetType = msgspec.UNSET
     """For a service: the age at which Locust's HTTP clients replace a connection."""
+    timeouts: Timeouts | msgspec.UnsetType = msgspec.UNSET
+    """Those of the Scenario, if it sets any that concern the load."""
 
     @property
     def longest_operation_s(self) -> float:
@@ -401,7 +404,10 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     shaped_by: str = ""
     """The locustfile's LoadTestShape, which sets the number of users; empty without one."""
     longest_wait_ms: float = 0.0
-    """How long the oldest open request to a service has waited. Statistics know of it only once it ends."""
+    """How long the oldest open request to a service has waited. Statistics know of it only once it ends.
+    Requests within their endpoint's longer timeout are left out, here and from `pace`'s latencies."""
+    oldest_request_ms: float = 0.0
+    """Like `longest_wait_ms`, of all requests."""
     addresses: dict[str, str | None] = {}
     """Where the members are that have no host name; None for one that has no pod."""
     set_aside: tuple[str, ...] = ()

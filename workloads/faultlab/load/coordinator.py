@@ -295,6 +295,7 @@ class Coordinator(Generic[WorkerT]):
             write_problem=min((report.write_problem for report in reports), default=""),
             shaped_by=self._shaped_by,
             longest_wait_ms=max((report.longest_wait_ms for report in reports), default=0.0),
+            oldest_request_ms=max((report.oldest_request_ms for report in reports), default=0.0),
             addresses=self._addresses,
         )
 

@@ -53,6 +53,8 @@ class Completion(msgspec.Struct, gc=False):
     member: str
     answered: bool
     """Whether the system did its work: a cas that lost its race was decided, though it is a `fail`."""
+    waits_by_design: bool = False
+    """As a long poll does, whose latency says nothing about the service's health."""
 
 
 class Recorder:
@@ -148,7 +150,14 @@ class Recorder:
         return latency_ms
 
     def count(
-        self, outcome: EventType, now_ns: int, latency_ms: float, member: str, error: str | None
+        self,
+        outcome: EventType,
+        now_ns: int,
+        latency_ms: float,
+        member: str,
+        error: str | None,
+        *,
+        waits_by_design: bool = False,
     ) -> None:
         """Adds a completion to the statistics, and not to the history."""
         self.totals[outcome] += 1
@@ -163,7 +172,7 @@ class Recorder:
             reason = error or "no reason given"
             self.busy += outcome == "fail" and reason.startswith(BUSY)
             self.errors.add(outcome, reason, now_ns)
-        self._completions.append(Completion(now_ns, outcome, latency_ms, member, answered))
+        self._completions.append(Completion(now_ns, outcome, latency_ms, member, answered, waits_by_design))
         if not len(self._completions) % FORGET_EVERY:
             self._forget(now_ns)
 
@@ -180,7 +189,9 @@ class Recorder:
             return None
         seconds = (now_ns - from_ns) / 1e9
         done = self._completed_since(from_ns)
-        latencies = sorted(completion.latency_ms for completion in done if completion.outcome == "ok")
+        latencies = sorted(
+            each.latency_ms for each in done if each.outcome == "ok" and not each.waits_by_design
+        )
         return LoadPace(
             seconds,
             len(done) / seconds,

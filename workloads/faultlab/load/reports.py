@@ -32,6 +32,7 @@ class WorkerReport(msgspec.Struct):
     latency_sum_s: float = 0.0
     write_problem: str = ""
     longest_wait_ms: float = 0.0
+    oldest_request_ms: float = 0.0
     addresses: dict[str, str | None] = {}
     """See `LoadStatus.addresses`."""
     users: UsersReport | None = None
@@ -60,6 +61,7 @@ def report_of(worker: BaseWorker) -> WorkerReport:
         latency_sum_s=recorder.latency_sum_s,
         write_problem=recorder.write_problem,
         longest_wait_ms=worker.longest_wait_ms(),
+        oldest_request_ms=worker.oldest_request_ms(),
         saw_long_fork=worker.saw_long_fork(),
     )
 

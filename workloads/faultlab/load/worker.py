@@ -86,6 +86,10 @@ class BaseWorker(ABC):
         """See `LoadStatus.longest_wait_ms`. Operations on a store time out by themselves."""
         return 0.0
 
+    def oldest_request_ms(self) -> float:
+        """See `LoadStatus.oldest_request_ms`."""
+        return 0.0
+
     def saw_long_fork(self) -> bool:
         """See `Stop.long_fork`."""
         return False

@@ -2008,6 +2008,37 @@ spec:
                   in `FAULTLAB_AUDIT_TIMEOUT`, and are cut off 10s later. Before they begin, the load
                   goes on until the service has recovered, for at most this long or 30s, whichever is
                   longer.
+              endpointTimeouts:
+                items:
+                  description: How long one endpoint may take to answer.
+                  properties:
+                    endpoint:
+                      description: As the verdict lists it (GET /changes), or Locust's name alone. Without
+                        a query it covers all queries, and {id} stands for a number, UUID or hash in the
+                        path.
+                      maxLength: 200
+                      minLength: 1
+                      type: string
+                    timeout:
+                      description: A request without an answer after this long counts as a timeout.
+                      maxLength: 16
+                      type: string
+                      x-kubernetes-validations:
+                      - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                        rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                  required:
+                  - endpoint
+                  - timeout
+                  type: object
+                  x-kubernetes-validations:
+                  - message: 'every request for this endpoint would time out: write for example timeout:
+                      30s'
+                    rule: '!self.timeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || duration(self.timeout)
+                      >= duration(''1ms'')'
+                maxItems: 32
+                type: array
+                description: Replaces requestTimeout for single endpoints of a service, such as a long
+                  poll.
               abortWhen:
                 description: 'Heals all faults and ends the run once the load''s last three seconds were
                   this bad, or all its
@@ -2030,7 +2061,8 @@ spec:
                     - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
                       rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
                     description: One in a hundred requests took at least this long. With it, requests
-                      that hang abort the run only once they have waited that long.
+                      that hang abort the run only once they have waited that long. Requests within a
+                      longer timeout of endpointTimeouts are left out.
                 type: object
                 x-kubernetes-validations:
                 - message: 'nothing would ever abort this run: write for example abortWhen: {errorRate:

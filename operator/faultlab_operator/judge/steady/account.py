@@ -57,6 +57,7 @@ class ServiceAccount:
                 each
                 for each in steady.recoveries
                 if (each.requests_since >= FEWEST if each.lasted else each.symptom)
+                and not steady.late_answers.explain_failures_in(each.period)
             ]
         self._lacks_pods = bool(unrecovered(record))
         if self._lacks_pods:  # Nothing is back to normal then, however well the other pods serve.
@@ -110,7 +111,9 @@ class ServiceAccount:
         since = f"From {seconds(tally.period.windows[0].start_ns)}"
         has_faults = any(fault.onset for fault in self._record.faults)
         sentences = [f"{since} {'until the first fault' if has_faults else 'on'}, {_outcomes(tally)}."]
-        if _is_unhealthy(tally):
+        if _is_unhealthy(tally) and self._steady.late_answers.explain_all:
+            sentences.append("These answers were good, but later than requestTimeout or their own timeout.")
+        elif _is_unhealthy(tally):
             error = f' The first error was "{printable(tally.first_error)}".' if tally.first_error else ""
             what = "The load was broken" if self._steady.users.broken() else "The service was unhealthy"
             sentences.append(f"{what} without any fault.{error}")

@@ -107,7 +107,7 @@ class SteadyState:
         """Raises Unmeasurable."""
         before = self.tally("before")
         if before.failed > UNHEALTHY * before.total:
-            raise Unmeasurable(f"{self._already}: {measure('errorRate', before)[1]}")
+            raise Unmeasurable(self._unhealthy(measure("errorRate", before)[1]))
         if before.total < FEWEST:
             raise Unmeasurable(too_few(before.total, FEWEST, "before"))
         shaped = self._record.load_shaped or self._record.scenario_spec.load.shape
@@ -130,6 +130,10 @@ class SteadyState:
     def _already(self) -> str:
         """The words for a system that failed requests before the fault."""
         return "the service was already unhealthy before the fault"
+
+    def _unhealthy(self, figures: str, _limit_ns: float | None = None) -> str:
+        """The words for figures that were bad before the fault. `_limit_ns` is the bound of a latency."""
+        return f"{self._already}: {figures}"
 
     @property
     def _load_dwindled(self) -> bool:
@@ -221,7 +225,7 @@ class SteadyState:
         failed = [each for each in self.requests.of(period) if each.failed]
         for each in failed:
             was_answered = each.operation.outcome == "ok" and each.end_ns == each.operation.end
-            if not (was_answered and each.hung and each.latency_ns <= 2 * self.requests.timeout_ns):
+            if not (was_answered and each.hung and each.latency_ns <= 2 * each.timeout.ns):
                 return False
             if not self.machines.was_busy(each.operation.due, each.end_ns):
                 return False
@@ -249,9 +253,9 @@ class SteadyState:
             return None
         if found.result != "fail":
             return None
-        # A closed loop may simply ask for less.
-        lead = "the bound was not met before the fault either" if figure == "throughput" else self._already
-        return found._replace(message=f"{lead}: {found.message}")
+        if figure == "throughput":  # A closed loop may simply ask for less.
+            return found._replace(message=f"the bound was not met before the fault either: {found.message}")
+        return found._replace(message=self._unhealthy(found.message, found.limit_ns))
 
     def _bounds(self, entry: ExpectEntry) -> Bounds:
         unit, before = self._unit(check_of(entry), entry.relative_to), None

@@ -23,10 +23,9 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import PERIODS
 from faultlab_operator.judge.steady.endpoints import Endpoints
 from faultlab_operator.judge.steady.periods import Timeline
-from faultlab_operator.judge.steady.requests import DEFAULT_TIMEOUT, KINDS
+from faultlab_operator.judge.steady.requests import KINDS, recorded_timeouts
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.windows import history_ns
-from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord
 
 NOTICE_NS: Final = 5 * NS_PER_S
@@ -61,7 +60,7 @@ class NewConnections:
         self._report = _report_in(run)
         self._spec = run.record.scenario_spec
         self._kinds = self._spec.failures or KINDS
-        self._timeout_ms = Duration(self._spec.request_timeout or DEFAULT_TIMEOUT).ms
+        self._timeout_ms = recorded_timeouts(self._spec).request_ms
         self._leaving = list(_leaving(run.record, self.endpoints))
         self.attempts = [each for alike in self._report.attempts for each in self._classified(alike)]
 

@@ -45,17 +45,17 @@ class Baseline(NamedTuple):
 
     @classmethod
     def of(cls, before: Tally, *, constant_load: bool, percentile: int = 95) -> "Baseline":
-        usual_ns = before.percentile_ns(percentile) or 0
+        usual_ns = before.prompt_percentile_ns(percentile) or 0
         return cls(
             before.error_rate or 0.0,
             max(2 * usual_ns, usual_ns + SLOWER_BY_NS),
-            before.per_second if constant_load else 0.0,
+            before.prompt_per_second if constant_load else 0.0,
             max(round(HOLD_S * NS_PER_S), *(2 * gap.length_ns for gap in before.gaps())),
             before,
         )
 
     def is_slow(self, request: Request) -> bool:
-        if request.problem or request.latency_ns <= self.slow_ns:
+        if request.problem or request.timeout.is_long or request.latency_ns <= self.slow_ns:
             return False
         return not self.spares_newcomers or self.tally.has(request.route)
 
@@ -99,7 +99,7 @@ class _Second:
     def count(self, request: Request, rest: Window) -> None:
         """All but its latency."""
         self.total += 1
-        self.served += not request.problem
+        self.served += not request.problem and not request.timeout.is_long
         if request.failed:
             self.failed += 1
             self.last_failed_ns = max(self.last_failed_ns, request.end_ns - rest.start_ns)
@@ -132,6 +132,8 @@ def recovery(
         if baseline.is_slow(request) and not is_excused(request.operation.due, request.end_ns):
             second.slow += 1
             second.last_slow_ns = max(second.last_slow_ns, request.end_ns - window.start_ns)
+    for request in requests.pending(rest):  # The end of the load cut them off, and not the service.
+        seconds[(request.operation.start - window.start_ns) // NS_PER_S].served += not request.timeout.is_long
     for place, second in enumerate(seconds):
         start_ns = window.start_ns + place * NS_PER_S
         if is_excused(start_ns, start_ns + NS_PER_S):

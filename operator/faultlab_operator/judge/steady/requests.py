@@ -2,10 +2,12 @@
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache, partial
 from itertools import groupby
 from math import inf
 from typing import Final, NamedTuple
 
+from faultlab.contract.timeouts import DEFAULT_TIMEOUT_MS, Timeouts, route_of
 from faultlab.contract.users import USER_STOPPED
 from faultlab.history.events import Event, EventType
 from faultlab.history.operations import REQUEST, UNEQUAL, Operation, Outcome
@@ -19,13 +21,24 @@ from faultlab_operator.runs.scenario_spec import RecordedSpec
 
 KINDS: Final = ("status", "timeout", "connection", "rejected")
 """The ways in which a request fails; its error begins with one of them."""
-DEFAULT_TIMEOUT: Final = "2s"
 WAITED_NS: Final = 100 * NS_PER_MS
 """A request that failed without a status after this long has a latency: its user waited for it."""
 MAX_TEXT: Final = 120
 """Characters of a name or an error. Both may come from the service."""
-_ID: Final = re.compile(r"(?<=/)(?:\d+|(?=[^/?]*\d)[0-9A-Fa-f-]{8,})(?=[/?]|$)|(?<==)[^&]+")
-"""A path's segment that is a number, a UUID or a hash; or a value in the query."""
+MOST_REMEMBERED: Final = 4096
+"""Endpoints whose timeout is cached."""
+
+
+class Timeout(NamedTuple):
+    """How long a request may take."""
+
+    ns: int
+    problem: str
+    """The words for one that took longer."""
+    entry: str | None = None
+    """The endpoint in `endpointTimeouts`; None for `requestTimeout`."""
+    is_long: bool = False
+    """Longer than `requestTimeout`: the endpoint waits by design, so its pace is no sign of health."""
 
 
 class Request(NamedTuple):
@@ -40,6 +53,12 @@ class Request(NamedTuple):
     """Whether the problem counts. One that does not leaves the request out of all figures."""
     hung: bool
     """It had no answer within the timeout, the client's or the scenario's."""
+    timeout: Timeout
+
+    @property
+    def is_only_late(self) -> bool:
+        """Whether it counts as failed because of the scenario's timeout."""
+        return self.failed and self.problem == self.timeout.problem
 
     @property
     def latency_ns(self) -> int:
@@ -68,23 +87,25 @@ class Request(NamedTuple):
 
     @property
     def route(self) -> str:
-        """The endpoint with `{id}` for its ids: without `name=`, Locust makes an endpoint of every URL."""
-        return _ID.sub("{id}", self.endpoint)
+        return route_of(self.endpoint)
 
 
 class Requests:
-    """A run's operations, classified by the scenario's `failures` and `requestTimeout`."""
+    """A run's operations, classified by the scenario's `failures` and timeouts."""
 
     def __init__(self, operations: Sequence[Operation], spec: RecordedSpec, endpoint: str = "") -> None:
         """With `endpoint`, the requests to others are left out."""
         self._operations = operations
         self._endpoint = endpoint
-        self.timeout_ns = round(Duration(spec.request_timeout or DEFAULT_TIMEOUT).ms * NS_PER_MS)
+        self.timeouts = recorded_timeouts(spec)
+        self._usual = _timeout(self.timeouts, None)
+        self._own_timeout = lru_cache(MOST_REMEMBERED)(partial(_timeout_for, self.timeouts))
+        self.timeout_ns = self._usual.ns
+        """`requestTimeout`. It is also the shortest stall, whatever timeouts the endpoints have."""
         failures = spec.failures or KINDS
         self._kinds = frozenset(failures).intersection(KINDS)
         codes = [each.replace("x", ".") for each in failures if each not in KINDS]
         self._is_listed = re.compile("|".join(codes)).fullmatch
-        self._too_late = f"no answer within {duration(self.timeout_ns)}"
 
     def exist(self) -> bool:
         return any(not self._endpoint or _asks_for(each, self._endpoint) for each in self._operations)
@@ -99,7 +120,7 @@ class Requests:
             end_ns, is_open = _end_of(operation, period)
             if operation.start < window.start_ns and end_ns - window.start_ns < least_ns:
                 continue
-            if not is_open or end_ns - operation.due > self.timeout_ns:
+            if not is_open or end_ns - operation.due > self._timeout_of(operation).ns:
                 yield self._classified(operation, end_ns, is_open)
 
     def left_open(self, period: Period) -> Iterator[Request]:
@@ -110,6 +131,26 @@ class Requests:
             if 0 < end_ns - start_ns < self.timeout_ns and not is_open:
                 yield self._classified(operation, end_ns, is_open)
 
+    def pending(self, period: Period) -> Iterator[Request]:
+        """The requests that began in the period, and were open at its cutoff with time left. `of` leaves them
+        out. Only timeouts above the default count: the others leave out too few to matter."""
+        if self.timeouts.longest_ms <= DEFAULT_TIMEOUT_MS:
+            return
+        for window in period.windows:
+            for operation in self._between(window.start_ns, window.end_ns):
+                end_ns, is_open = _end_of(operation, period)
+                timeout = self._timeout_of(operation)
+                is_raised = timeout.ns > DEFAULT_TIMEOUT_MS * NS_PER_MS
+                if is_open and is_raised and end_ns - operation.due <= timeout.ns:
+                    yield Request(operation, end_ns, "", False, False, timeout)
+
+    def unused_timeouts(self) -> list[str]:
+        """The endpoints of `endpointTimeouts` for which nobody asked in the whole run."""
+        if not self.timeouts.endpoints_ms:
+            return []
+        used = {self._timeout_of(operation).entry for operation in self._operations}
+        return [entry for entry in self.timeouts.endpoints_ms if entry not in used]
+
     def users_from(self, start_ns: int) -> set[int | str]:
         """The users who began a request at this moment or later."""
         return set(map(_user_of, self._between(start_ns, self._operations[-1].start + 1)))
@@ -118,10 +159,13 @@ class Requests:
         """The type that a request's completion would have if the load had counted as the scenario does."""
         kind: Outcome = "info" if completion.type == "invoke" else completion.type
         operation = Operation(
-            0, 0, REQUEST, None, None, completion.value, kind, 0, None, error=completion.error
+            0, 0, REQUEST, completion.key, None, completion.value, kind, 0, None, error=completion.error
         )
         request = self._classified(operation, latency_ns, is_open=False)
         return "ok" if not request.problem else "info" if kind == "info" else "fail"
+
+    def _timeout_of(self, operation: Operation) -> Timeout:
+        return self._own_timeout(operation.key or "") if self.timeouts.endpoints_ms else self._usual
 
     def _between(self, start_ns: int, end_ns: int) -> Iterable[Operation]:
         found = between(self._operations, start_ns, end_ns)
@@ -138,19 +182,22 @@ class Requests:
 
     def _classified(self, operation: Operation, end_ns: int, is_open: bool) -> Request:
         kind, status = ("timeout", None) if is_open else (_kind_of(operation), status_of(operation))
-        late = end_ns - operation.due > self.timeout_ns
+        timeout = self._timeout_of(operation)
+        late = end_ns - operation.due > timeout.ns
         hung = late or kind == "timeout"
         # A file that fails an error status in its own words has not accepted it.
         is_unlisted_error = kind == "rejected" and kind not in self._kinds and (status or 0) >= 400
         is_error_status = "status" in self._kinds and (kind == "status" or is_unlisted_error)
         if status is not None and (is_error_status or self._is_listed(str(status))):
-            return Request(operation, end_ns, f"status {status}", True, hung)
+            return Request(operation, end_ns, f"status {status}", True, hung, timeout)
         if kind in self._kinds and kind != "timeout":
-            return Request(operation, end_ns, _WORDS[kind], True, hung)
+            return Request(operation, end_ns, _WORDS[kind], True, hung, timeout)
         if hung and "timeout" in self._kinds:
-            return Request(operation, end_ns, self._too_late if late else _WORDS["timeout"], True, hung)
+            return Request(
+                operation, end_ns, timeout.problem if late else _WORDS["timeout"], True, hung, timeout
+            )
         served = not kind or status is not None
-        return Request(operation, end_ns, "" if served else _WORDS[kind], False, hung)
+        return Request(operation, end_ns, "" if served else _WORDS[kind], False, hung, timeout)
 
 
 _WORDS: Final = {
@@ -159,6 +206,21 @@ _WORDS: Final = {
     "connection": "connection error",
     "rejected": "rejected",
 }
+
+
+def recorded_timeouts(spec: RecordedSpec) -> Timeouts:
+    request_ms = Duration(spec.request_timeout).ms if spec.request_timeout else DEFAULT_TIMEOUT_MS
+    return Timeouts(request_ms, {each.endpoint: Duration(each.timeout).ms for each in spec.endpoint_timeouts})
+
+
+def _timeout(timeouts: Timeouts, entry: str | None) -> Timeout:
+    timeout_ms = timeouts.request_ms if entry is None else timeouts.endpoints_ms[entry]
+    ns = round(timeout_ms * NS_PER_MS)
+    return Timeout(ns, f"no answer within {duration(ns)}", entry, timeout_ms > timeouts.request_ms)
+
+
+def _timeout_for(timeouts: Timeouts, key: str) -> Timeout:
+    return _timeout(timeouts, timeouts.entry_for(key))
 
 
 @once_per_run

@@ -1,15 +1,20 @@
 """Judges the steady state of a service, whose load is users who can wait, back off, leave or die. Pure."""
 
+import dataclasses
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property
+from itertools import filterfalse
 from typing import ClassVar, Final
+
+from msgspec.structs import replace
 
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.users import TASK
 from faultlab_operator.common.formatting import names, seconds
 from faultlab_operator.judge import doubts
+from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -25,6 +30,7 @@ from faultlab_operator.judge.steady.shutdowns import missed_shutdown
 from faultlab_operator.judge.steady.silence import MOST_NAMED, Silences
 from faultlab_operator.judge.steady.stalls import abandoned_endpoints, idle_users, is_deserted
 from faultlab_operator.judge.steady.tally import Tally
+from faultlab_operator.judge.steady.timeouts import LateAnswers, slow_by_design, timeout_doubts
 from faultlab_operator.judge.steady.unclassified import CountingUnclassified, left_out
 from faultlab_operator.judge.steady.users import Users
 from faultlab_operator.judge.windows import FaultWindow
@@ -34,6 +40,7 @@ NEVER_SERVED: Final = 3
 """An endpoint with so many failures and no success is broken; a single URL may just not exist."""
 REFUSED_AFTER: Final = 0.05
 """The share of new connections that may fail once a service has recovered, beyond that before the fault."""
+TOO_LATE: Final = "good answers counted as timeouts even before the fault"
 
 
 class ServiceState(SteadyState):
@@ -62,13 +69,39 @@ class ServiceState(SteadyState):
         if record.result == "pass" and entry.anomaly and self.doubts:
             # The absence of an expected anomaly would be a Fail, which a part of the load cannot prove.
             return CheckRecord(record.name, "unknown", record.operations, 0.0, record.message)
+        if record.result == "fail" and not entry.anomaly:
+            with suppress(Unmeasurable):
+                return self._allowing_for_late_answers(entry, record)
         return record
+
+    def _allowing_for_late_answers(self, entry: ExpectEntry, failed: CheckRecord) -> CheckRecord:
+        """A fault is not to blame for an endpoint that is usually late without it. Raises Unmeasurable."""
+        late = self.late_answers
+        if self._record.faults and entry.during in ("before", "warmUp"):
+            return failed  # `_unhealthy` has given the advice.
+        if self._record.faults and self._is_saved_by(late.fitting_timeouts(only_usual=True), entry):
+            message = f"{TOO_LATE}: {late.advice()}"
+            return CheckRecord(failed.name, "unknown", failed.operations, 0.0, message, failed.evidence)
+        if self._is_saved_by(late.fitting_timeouts(only_usual=False), entry):
+            return replace(failed, message=f"{failed.message}; without any fault, {late.advice()}")
+        return failed
+
+    def _is_saved_by(self, timeouts: list[dict[str, str]], entry: ExpectEntry) -> bool:
+        """Whether a check that failed would not have with these further `endpointTimeouts`."""
+        if not timeouts:
+            return False
+        spec = self._record.spec
+        spec = {**spec, "endpointTimeouts": [*(spec.get("endpointTimeouts") or ()), *timeouts]}
+        run = dataclasses.replace(self._run, record=replace(self._record, spec=spec))
+        patient = ServiceState(run, self.timeline.faults, self._changes)
+        return SteadyState.check(patient, entry).result != "fail"
 
     @cached_property
     def doubts(self) -> list[Reason]:
         """Why the run cannot pass, whatever its checks say."""
         reasons = self.users.doubts()
         reasons += self._new_users_refused()
+        reasons += self._timeout_doubts()
         if not self._record.faults:
             return reasons
         reasons += missed_by_affinity(self._record)
@@ -78,7 +111,10 @@ class ServiceState(SteadyState):
             reasons.append(doubts.POD_CRASHED.about(pod=pod, container=container, code=code))
         with suppress(Unmeasurable):
             before, during = self.tally("before"), self.tally("fault")
-            if endpoints := _never_served(before, during)[:MAX_ROWS]:
+            unserved = _never_served(before, during)
+            if any(map(self.late_answers.explain, unserved)):
+                reasons.append(doubts.ANSWERS_TOO_LATE.about(advice=self.late_answers.advice()))
+            if endpoints := list(filterfalse(self.late_answers.explain, unserved))[:MAX_ROWS]:
                 reasons.append(doubts.NEVER_SERVED.about(already=self._already, endpoints=names(endpoints)))
             if self.users.left and is_deserted(during.period, self.requests, before):
                 reasons.append(doubts.USERS_LEFT.about())
@@ -165,6 +201,27 @@ class ServiceState(SteadyState):
             with suppress(Unmeasurable):
                 if endpoints := abandoned_endpoints(self.tally(period), before)[:MAX_ROWS]:
                     yield doubts.ENDPOINTS_ABANDONED.about(endpoints=names(endpoints), when=in_words(period))
+
+    @cached_property
+    def late_answers(self) -> LateAnswers:
+        """Raises Unmeasurable."""
+        return LateAnswers(self.requests, self.timeline.period("before"))
+
+    def _timeout_doubts(self) -> Iterator[Reason]:
+        timeline = self.timeline
+        if timeline.end_ns > timeline.start_ns:
+            whole = Period((Window(0, timeline.end_ns),), timeline.end_ns)
+            yield from timeout_doubts(self.requests, whole, self.users.judged_until() or timeline.end_ns)
+
+    def _unhealthy(self, figures: str, limit_ns: float | None = None) -> str:
+        if limit_ns is not None:
+            if advice := slow_by_design(self.requests, self.timeline.period("before"), limit_ns):
+                return f"the bound was not met before the fault either: {figures}; {advice}"
+            return super()._unhealthy(figures)
+        advice = self.late_answers.advice()
+        if self.late_answers.explain_all:
+            return f"{TOO_LATE}: {advice}"
+        return super()._unhealthy(f"{figures}; {advice}" if advice else figures)
 
     @property
     def _already(self) -> str:

@@ -7,6 +7,7 @@ can also be stuck while others are served at the same endpoint, as on a replica 
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from itertools import chain
 from typing import Final, NamedTuple
 
 from faultlab_operator.common.formatting import counted, duration
@@ -173,7 +174,9 @@ def _pauses(period: Period, requests: Requests, known: Iterable[User]) -> Iterat
     """With those at both ends of the period, also of `known` users who sent nothing in it."""
     start_ns, end_ns = period.windows[0].start_ns, period.windows[-1].end_ns
     since = dict.fromkeys(known, (start_ns, False))
-    for request in requests.of(period._replace(windows=(Window(start_ns, end_ns),))):
+    whole = period._replace(windows=(Window(start_ns, end_ns),))
+    open_polls = (each for each in requests.pending(whole) if each.timeout.is_long)
+    for request in chain(requests.of(whole), open_polls):
         from_ns, failed = since.get(request.user, (request.operation.start, False))
         yield _Pause(request.user, Window(from_ns, request.operation.start), failed, is_last=False)
         since[request.user] = request.operation.start if request.failed else request.end_ns, request.failed

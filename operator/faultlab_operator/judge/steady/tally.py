@@ -3,7 +3,7 @@
 from array import array
 from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -82,15 +82,17 @@ class Tally:
         self._starts = [second.start_ns for second in self._seconds]
         self._outcomes: defaultdict[int, list[int]] = defaultdict(lambda: [0, 0])
         """Served and failed requests, by the place in `_seconds`."""
-        latencies = array("q")
+        self._long_successes = 0
+        latencies, of_long = array("q"), array("q")
         for request in requests:
             if request.is_timed:
-                latencies.append(request.latency_ns)
+                (of_long if request.timeout.is_long else latencies).append(request.latency_ns)
             if request.problem and not request.failed:
                 self.unlisted[request.problem] += 1
                 continue
             self._count(request)
-        self.latencies_ns = array("q", sorted(latencies))
+        self._prompt_ns = array("q", sorted(latencies))
+        self.latencies_ns = array("q", sorted(latencies + of_long)) if of_long else self._prompt_ns
         for traffic in (self.traffic, *self.endpoints.values()):
             traffic.successes = array("q", sorted(traffic.successes))
 
@@ -130,6 +132,7 @@ class Tally:
                     traffic.hangs.append(request.span)
                 last = max(first, bisect_right(self._starts, request.end_ns - 1) - 1)
         elif self._holds(request.end_ns):
+            self._long_successes += request.timeout.is_long
             for traffic in self._traffic_of(request, endpoint):
                 traffic.successes.append(request.end_ns)
         for place in range(first, last + 1):
@@ -153,6 +156,11 @@ class Tally:
         return len(self.traffic.successes) * NS_PER_S / self.period.length_ns
 
     @property
+    def prompt_per_second(self) -> float:
+        """Likewise, without the endpoints that wait by design."""
+        return (len(self.traffic.successes) - self._long_successes) * NS_PER_S / self.period.length_ns
+
+    @property
     def availability(self) -> float | None:
         """The mean of each second's share of successes. Seconds without a request are left out.
 
@@ -166,14 +174,21 @@ class Tally:
 
     def percentile_ns(self, percent: int) -> int | None:
         """By nearest rank. A request that never got an answer counts with the time that it waited."""
-        count = len(self.latencies_ns)
-        return self.latencies_ns[-(-count * percent // 100) - 1] if count else None
+        return _percentile(self.latencies_ns, percent)
+
+    def prompt_percentile_ns(self, percent: int) -> int | None:
+        """Likewise, without the endpoints that wait by design."""
+        return _percentile(self._prompt_ns, percent)
 
     def slower_than(self, limit_ns: float) -> int:
         return len(self.latencies_ns) - bisect_right(self.latencies_ns, limit_ns)
 
     def gaps(self) -> Iterator[Window]:
         return self.traffic.gaps(self.period)
+
+
+def _percentile(ordered: Sequence[int], percent: int) -> int | None:
+    return ordered[-(-len(ordered) * percent // 100) - 1] if ordered else None
 
 
 def _seconds_of(period: Period) -> Iterator[Window]:

@@ -158,7 +158,7 @@ class Users:
         """`StopUser` is no error, but somebody has to go on asking for what these users asked for."""
         for each in self._report.classes:
             end_ns = each.last_end_ns or 0
-            if each.stopped and not each.running and self._timeline.onset_ns <= end_ns < self._judged_until():
+            if each.stopped and not each.running and self._timeline.onset_ns <= end_ns < self.judged_until():
                 yield doubts.CLASS_STOPPED.about(name=printable(each.name), time=seconds(end_ns))
 
     @property
@@ -169,7 +169,8 @@ class Users:
             for entry in self._record.scenario_spec.expect
         )
 
-    def _judged_until(self) -> int:
+    def judged_until(self) -> int:
+        """The end of the last period that an expectation is about; 0 if that is before any fault."""
         if self.judges_after:
             return self._timeline.end_ns
         return max((fault.window.end_ns for fault in self._timeline.faults), default=0)

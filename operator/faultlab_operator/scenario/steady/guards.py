@@ -17,6 +17,7 @@ from faultlab_operator.judge.steady.catalog import (
 from faultlab_operator.runs.record import ABORTED
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.steady.spec import AbortWhen
+from faultlab_operator.scenario.steady.timeouts import awaits_first_answers, timeouts_of
 from faultlab_operator.scenario.world import Observation
 
 MEASURED_S: Final = 2.5
@@ -30,7 +31,7 @@ SILENT_START_S: Final = 30.0
 
 def abort_reason(spec: ScenarioSpec, seen: Observation) -> str:
     """The run's reason if one of its abort conditions is met; empty if none is."""
-    why = _condition_met(spec.abort_when, seen.load.status)
+    why = _condition_met(spec.abort_when, seen.load.status, timeouts_of(spec).request_ms)
     if not why:
         return ""
     if any(fault.record.injected_at for fault in seen.faults.values()):
@@ -38,13 +39,13 @@ def abort_reason(spec: ScenarioSpec, seen: Observation) -> str:
     return f"{ABORTED} before any fault, because the service was already unhealthy: {why}"
 
 
-def _condition_met(limits: AbortWhen | None, status: LoadStatus | None) -> str:
+def _condition_met(limits: AbortWhen | None, status: LoadStatus | None, timeout_ms: float) -> str:
     pace = None if status is None or status.phase != "running" else status.pace
     if limits is None or status is None or pace is None or pace.seconds < MEASURED_S:
         return ""
     last = f"in the last {pace.seconds:.0f} s"
     if not pace.operations_per_second:
-        hangs = status.longest_wait_ms >= max(1000 * MEASURED_S, limits.p99.ms if limits.p99 else 0)
+        hangs = status.longest_wait_ms >= max(1000 * MEASURED_S, limits.p99.ms if limits.p99 else timeout_ms)
         return f"requests hung and none was answered {last}" if hangs else ""
     share = pace.errors_per_second / pace.operations_per_second
     errors = round(pace.errors_per_second * pace.seconds)
@@ -64,17 +65,20 @@ def lacks_requests(spec: ScenarioSpec, status: LoadStatus) -> bool:
     return status.ok + status.fail + status.info < START_UP_SHARE * needed or not status.ok
 
 
-def dead_start(status: LoadStatus, *, may_extend: bool) -> str:
+def dead_start(spec: ScenarioSpec, status: LoadStatus, *, may_extend: bool) -> str:
     """Returns the reason to end a run whose service fails even without a fault; empty while it may yet work.
 
     `may_extend` says that the warm-up has time left. That time counts from the first answer, which may never
     come, so silence has a timeout of its own.
     """
     waited_s = (status.monotonic_ns - status.started_at_monotonic_ns) / NS_PER_S
-    silent = status.running_since_monotonic_ns is None and waited_s > SILENT_START_S
-    if status.ok or (may_extend and not silent):
+    limit_s = max(SILENT_START_S, timeouts_of(spec).longest_ms / 1000)
+    silent = status.running_since_monotonic_ns is None and waited_s > limit_s
+    if status.ok or (may_extend and not silent) or awaits_first_answers(spec, status):
         return ""
-    what = f"no request was answered within {SILENT_START_S:.0f} s" if silent else "no request succeeded"
+    what = "no request succeeded"
+    if silent:
+        what = f"no request was answered within {limit_s:.0f} s; if they take longer, raise requestTimeout"
     return f"the service was already unhealthy before any fault: {what}"
 
 

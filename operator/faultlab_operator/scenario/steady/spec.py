@@ -25,6 +25,25 @@ FAILURES: Final = (
 )
 
 
+class EndpointTimeout(Model):
+    """How long one endpoint may take to answer."""
+
+    endpoint: str = Field(
+        min_length=1,
+        max_length=200,
+        description="As the verdict lists it (GET /changes), or Locust's name alone. Without a query it "
+        "covers all queries, and {id} stands for a number, UUID or hash in the path.",
+    )
+    timeout: Duration = Field(description="A request without an answer after this long counts as a timeout.")
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            f"!self.timeout.matches('{cel_pattern()}') || duration(self.timeout) >= duration('1ms')",
+            "every request for this endpoint would time out: write for example timeout: 30s",
+        ),
+    )
+
+
 class AbortWhen(Model):
     """Heals all faults and ends the run once the load's last three seconds were this bad, or all its
     requests hang. An aborted run is a Fail if its requests had broken a bound by then, and otherwise
@@ -40,7 +59,8 @@ class AbortWhen(Model):
     p99: Duration | None = Field(
         default=None,
         description="One in a hundred requests took at least this long. With it, requests that hang abort "
-        "the run only once they have waited that long.",
+        "the run only once they have waited that long. Requests within a longer timeout of "
+        "endpointTimeouts are left out.",
     )
 
     rules: ClassVar[tuple[Rule, ...]] = (

@@ -15,6 +15,7 @@ from faultlab_operator.judge.steady.catalog import (
 from faultlab_operator.loads.locustfile import MOST_VARIABLES
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.scenario.resource import ScenarioSpec
+from faultlab_operator.scenario.steady.timeouts import timeout_errors
 
 
 def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[str]:
@@ -26,6 +27,7 @@ def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[st
         yield "load.reconnectEvery is for the users of a service, and this load is a store's: leave it out"
     if error := _audit_timeout_error(spec):
         yield error
+    yield from timeout_errors(spec, of_requests=of_requests)
     if spec.expect is None and not of_requests:
         yield "expect may be left out only for a service: write for example expect: [{check: linearizable}]"
     for index, entry in enumerate(expect):

@@ -597,6 +597,14 @@
       load: {system: {kind: ExistingSystem, name: shop}}
       abortWhen: {}
   says: [nothing would ever abort]
+- name: an endpoint without any time to answer
+  resource:
+    kind: Scenario
+    metadata: {name: bad}
+    spec:
+      load: {system: {kind: ExistingSystem, name: shop}}
+      endpointTimeouts: [{endpoint: GET /changes, timeout: 0s}]
+  says: [every request for this endpoint would time out]
 - name: a figure without a period
   resource:
     kind: Scenario

@@ -165,6 +165,13 @@ def test_expectations_keep_distinct_endpoints() -> None:
     assert masked(masked(spec)) == masked(spec)
 
 
+def test_the_endpoints_of_timeouts_are_numbered_after_those_of_expectations() -> None:
+    timeouts = [{"endpoint": f"GET /?token={each}"} for each in "ba"]
+    found = masked({"endpointTimeouts": timeouts, "expect": timeouts[1:]})["endpointTimeouts"]
+    name = f"GET /?token={PLACEHOLDER}"
+    assert [each["endpoint"] for each in found] == [f"{name}~2", name]
+
+
 def test_a_refusal_names_every_variable_however_many_files_there_are() -> None:
     files = {f"{number}.txt": PLACEHOLDER for number in range(30)}
     env = {f"TOKEN_{number}": PLACEHOLDER for number in range(12)}

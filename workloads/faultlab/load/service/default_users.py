@@ -15,9 +15,17 @@ PAUSE_AFTER_FAILURE_S: Final = 0.05
 """A closed loop over a service that refuses at once would otherwise spin."""
 
 
+def _timeout_ms(config: LoadConfig) -> float:
+    """`operationTimeout`, unless the scenario gives these users' only endpoint more time."""
+    key = "GET /" if config.speaks == "http" else "TCP connect"
+    if config.timeouts and config.timeouts.entry_for(key):
+        return max(config.operation_timeout_ms, config.timeouts.of(key))
+    return config.operation_timeout_ms
+
+
 def default_user(config: LoadConfig, take_turn: Callable[[], bool]) -> Any:
     """The user class. `take_turn` waits until a request is due, and says whether there is a schedule."""
-    timeout_s, service = config.operation_timeout_ms / 1000, config.members[0]
+    service, timeout_s = config.members[0], _timeout_ms(config) / 1000
 
     class GetUser(FastHttpUser):
         network_timeout = connection_timeout = timeout_s

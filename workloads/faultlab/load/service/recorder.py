@@ -14,8 +14,10 @@ from typing import Any, Final
 
 import msgspec
 
+from faultlab.contract.timeouts import Timeouts
 from faultlab.history.events import Event, EventType
 from faultlab.load.recorder import Completion, Recorder
+from faultlab.load.service.long_requests import LongRequests
 from faultlab.load.service.masking import SECRETS
 
 HOLD_NS: Final = 500_000_000
@@ -52,12 +54,14 @@ class RequestRecorder(Recorder):
         worker: int,
         start_ns: int,
         clock: Callable[[], int],
+        long_requests: LongRequests | None = None,
     ) -> None:
         """`paths` are the files for events in order and for late ones. The statistics count a request for
         `service` if its answer names no member."""
         super().__init__(paths[0] if paths else None, worker=worker, start_ns=start_ns, clock=clock)
         self._late_path = paths[1] if paths else None
         self._service = service
+        self._long_requests = long_requests or LongRequests(Timeouts())
         self.ended: list[Ended] = []
         """Where requests are put as they end. Working on many at once costs much less."""
         self._counted_ns = 0
@@ -79,12 +83,15 @@ class RequestRecorder(Recorder):
         """Counts the requests that have ended, and makes their events."""
         ended, self.ended = self.ended, []
         zero, held, keeps, mask = self._start_ns, self._held, self._file is not None, SECRETS.mask_name
+        long_requests = self._long_requests
         for lanes, method, name, begin_ns, end_ns, intended_ns, outcome, status, member, error in ended:
             member = mask(str(member))[:LONGEST_MEMBER] if member else None
             latency_ms = (end_ns - (intended_ns or begin_ns)) / 1e6
             # The statistics need their completions in order; a `with` block may have ended late.
             self._counted_ns = max(self._counted_ns, end_ns)
-            self.count(outcome, self._counted_ns, latency_ms, member or self._service, error)
+            is_long = long_requests.exist and long_requests.is_in_time(method, name, latency_ms)
+            served_by = member or self._service
+            self.count(outcome, self._counted_ns, latency_ms, served_by, error, waits_by_design=is_long)
             if not keeps:
                 continue
             lane = lanes[0] if lanes and lanes[0].free_ns < begin_ns else self._other_lane(lanes, begin_ns)

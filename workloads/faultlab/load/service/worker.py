@@ -8,6 +8,7 @@ import msgspec
 from gevent import getcurrent
 
 from faultlab.contract.load import LoadConfig, LoadPace
+from faultlab.contract.timeouts import Timeouts
 from faultlab.contract.users import TASK, USER_STOPPED, After, Raised
 from faultlab.history.events import EventType
 from faultlab.load.recorder import history_path, late_path
@@ -15,6 +16,7 @@ from faultlab.load.service.ending import Ending
 from faultlab.load.service.error_kinds import status_in
 from faultlab.load.service.errors import explain
 from faultlab.load.service.exceptions import NO_ERRORS
+from faultlab.load.service.long_requests import LongRequests
 from faultlab.load.service.outcomes import failure, is_unanswered, rejection
 from faultlab.load.service.recorder import Ended, Lane, RequestRecorder
 from faultlab.load.service.settings import STOP_TIMEOUT_S
@@ -30,7 +32,9 @@ DRAIN_NS: Final = int((STOP_TIMEOUT_S - WATCH_S) * 1e9)
 NO_REQUEST_NS: Final = 3_000_000_000
 """How long the locustfile may raise exceptions before its first request."""
 SILENT_NS: Final = 30_000_000_000
-"""How long a run waits for the first request to end; its warm-up counts from there."""
+"""How long a run waits for the first request to end, unless a timeout is longer. Its warm-up counts from
+there."""
+_RAISE: Final = "; if it is meant to take longer, raise requestTimeout"
 _SOCKET_MODULES: Final = ("gevent/_socketcommon.py", "gevent/_socket3.py", "gevent/ssl.py")
 _OK: Final[tuple[EventType, None]] = ("ok", None)
 _LOCAL: Final = "faultlab"
@@ -88,12 +92,16 @@ class ServiceWorker(BaseWorker):
         self, config: LoadConfig, log: UserLog, ending: Ending, *, number: int, start_ns: int
     ) -> None:
         paths = history_path(config.data_dir, number), late_path(config.data_dir, number)
+        timeouts = config.timeouts or Timeouts()
+        self._long_requests = LongRequests(timeouts)
+        self._silent_ns = max(SILENT_NS, round(timeouts.longest_ms * 1e6))
         recorder = RequestRecorder(
             paths if config.record else None,
             service=config.members[0].name,
             worker=number,
             start_ns=start_ns,
             clock=_now,
+            long_requests=self._long_requests,
         )
         super().__init__(config, recorder, workers=config.workers, sleep=gevent.sleep, clock=_now)
         self.log = log
@@ -213,6 +221,20 @@ class ServiceWorker(BaseWorker):
         return self.recorder.pace((self._first_user_ns or self._start_ns) + SETTLED_AFTER_NS)
 
     def longest_wait_ms(self) -> float:
+        if not self._long_requests.exist:
+            return self.oldest_request_ms()
+        now_ns, waits_ms = _now(), [0.0]
+        for request in self._open:
+            waited_ms = 0.0 if request.answered_ns else (now_ns - request.begin_ns) / 1e6
+            if not self._long_requests.is_in_time(request.method, request.name, waited_ms):
+                waits_ms.append(waited_ms)
+        for user in self._users.values():
+            waited_ms = 0.0 if user.waiting is None else (now_ns - user.waiting[0]) / 1e6
+            if not self._long_requests.may_be_in_time(waited_ms):
+                waits_ms.append(waited_ms)
+        return max(waits_ms)
+
+    def oldest_request_ms(self) -> float:
         starts = [request.begin_ns for request in self._open if not request.answered_ns]
         starts += [user.waiting[0] for user in self._users.values() if user.waiting is not None]
         return (_now() - min(starts)) / 1e6 if starts else 0.0
@@ -327,14 +349,15 @@ class ServiceWorker(BaseWorker):
     def _check_start(self) -> None:
         """Fails a load of which no request has ended, if none is to be expected any more."""
         now_ns = _now()
+        silent_ns = now_ns - (self._changed_ns or now_ns)
         if self._first_error is not None and not self._open:
             since_ns, error = self._first_error
             if now_ns - since_ns > NO_REQUEST_NS:
                 self.give_up(f"no user has made a request: {error}")
-        elif self._config.held_back and self._users and now_ns - (self._changed_ns or now_ns) > SILENT_NS:
-            hung = next((f"{each.method} {each.name} has no answer" for each in self._open), None)
+        elif self._config.held_back and self._users and silent_ns > self._silent_ns:
+            hung = next((f"{each.method} {each.name} has no answer{_RAISE}" for each in self._open), None)
             why = hung or "a custom client has to fire Locust's request event"
-            self.give_up(f"no request has ended within {SILENT_NS / 1e9:.0f} s: {why}")
+            self.give_up(f"no request has ended within {self._silent_ns / 1e9:.0f} s: {why}")
 
     def _record_forgotten(self) -> None:
         """Locust never reports a request with `catch_response` and without a `with` block."""

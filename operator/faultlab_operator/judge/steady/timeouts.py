@@ -1,0 +1,168 @@
+"""Finds timeouts that do not fit a service: too short for its good answers, or too long for the run. Pure."""
+
+import json
+from collections import Counter
+from collections.abc import Iterator
+from math import ceil
+from typing import Final, NamedTuple
+
+from faultlab.contract.timeouts import route_of
+from faultlab_operator.common.formatting import duration, names
+from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge import doubts
+from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.steady.periods import Period
+from faultlab_operator.judge.steady.requests import Request, Requests, printable, status_of
+
+MOST_NAMED: Final = 3
+HEADROOM: Final = 2
+"""A suggested timeout is this many times the longest wait."""
+
+
+class Late(NamedTuple):
+    """The requests for one path that failed only by their timeout."""
+
+    path: str
+    longest: Request
+    was_answered: bool
+    """Whether one got a good answer in the end. Otherwise they were still open when the period ended."""
+
+    @property
+    def endpoint(self) -> str:
+        """What to write in `endpointTimeouts`."""
+        return self.longest.timeout.entry or self.path
+
+    @property
+    def needed(self) -> str:
+        """The timeout to suggest."""
+        return f"{ceil(HEADROOM * self.longest.latency_ns / NS_PER_S)}s"
+
+
+class LateAnswers:
+    """The endpoints that took longer than their timeout while no fault was active."""
+
+    def __init__(self, requests: Requests, before: Period) -> None:
+        self._requests = requests
+        self._by_path: dict[str, Late] = {}
+        self._failed_otherwise: set[str] = set()
+        self._late: Counter[str] = Counter()
+        self._served: Counter[str] = Counter()
+        for request in requests.of(before):
+            if not request.problem:
+                self._served[_path_of(request.endpoint)] += 1
+            elif request.failed:
+                self._count(request, before)
+
+    def _count(self, request: Request, before: Period) -> None:
+        operation, path = request.operation, _path_of(request.endpoint)
+        is_open = operation.completed is None or operation.completed > before.cutoff_ns
+        is_good = operation.outcome == "ok" or (not is_open and status_of(operation) is not None)
+        if not request.is_only_late or not (is_good or is_open):
+            self._failed_otherwise.add(path)
+            return
+        self._late[path] += 1
+        if is_good and operation.completed is not None:
+            request = request._replace(end_ns=operation.completed)
+        known, late = self._by_path.get(path), Late(path, request, is_good)
+        if known is None or (is_good, request.latency_ns) > (known.was_answered, known.longest.latency_ns):
+            self._by_path[path] = late
+
+    def explain(self, endpoint: str) -> bool:
+        """Whether this endpoint answered well, and failed in no other way than by being late."""
+        late = self._by_path.get(_path_of(endpoint))
+        return late is not None and late.was_answered and late.path not in self._failed_otherwise
+
+    @property
+    def explain_all(self) -> bool:
+        """Whether requests failed, and only in this way."""
+        return bool(self._by_path) and not self._failed_otherwise and all(map(self.explain, self._by_path))
+
+    def explain_failures_in(self, period: Period) -> bool:
+        """Whether requests failed in a later period, and all were late at endpoints that usually are."""
+        usual = set(filter(self._is_usually_late, self._by_path))
+        failed = [each for each in self._requests.of(period) if each.failed] if usual else []
+        return bool(failed) and all(each.is_only_late and _path_of(each.endpoint) in usual for each in failed)
+
+    def fitting_timeouts(self, *, only_usual: bool) -> list[dict[str, str]]:
+        """Entries of `endpointTimeouts` within which the late answers would have come.
+
+        With `only_usual`, for the endpoints that were late more often than not.
+        """
+        return [
+            {"endpoint": late.endpoint, "timeout": late.needed}
+            for path, late in self._by_path.items()
+            if (self._is_usually_late(path) if only_usual else late.was_answered)
+        ]
+
+    def _is_usually_late(self, path: str) -> bool:
+        return self._by_path[path].was_answered and self._late[path] > self._served[path]
+
+    def advice(self) -> str:
+        """A clause on what took how long, and how to allow for it; empty if nothing was late."""
+        found = sorted(self._by_path.values(), key=lambda each: -each.longest.latency_ns)[:MOST_NAMED]
+        if not found:
+            return ""
+        entries = []
+        for late in found:
+            endpoint = json.dumps(late.endpoint, ensure_ascii=False)
+            entries.append(f"{{endpoint: {endpoint}, timeout: {late.needed}}}")
+        text = f"{names([_describe(late) for late in found])}. If that is by design, as in a long poll, "
+        text += f"write `endpointTimeouts: [{', '.join(entries)}]` in the scenario"
+        if not all(late.longest.timeout.entry for late in found):
+            text += f", or raise the timeout of all requests with `--set requestTimeout={found[0].needed}`"
+        if unused := self._requests.unused_timeouts():
+            text += f" (no request matched {names([printable(each) for each in unused[:MOST_NAMED]])})"
+        return text
+
+
+def _path_of(endpoint: str) -> str:
+    """A long poll usually has a cursor in its query."""
+    return route_of(endpoint.partition("?")[0])
+
+
+def _describe(late: Late) -> str:
+    timeout, waited = late.longest.timeout, duration(late.longest.latency_ns)
+    limit = f"{'its own timeout' if timeout.entry else 'requestTimeout'} of {duration(timeout.ns)}"
+    if late.was_answered:
+        return f"{late.path} answered well after up to {waited}, which is later than {limit}"
+    return f"{late.path} was still open after {waited}, which is longer than {limit}"
+
+
+def slow_by_design(requests: Requests, period: Period, limit_ns: float) -> str:
+    """A clause of advice if only endpoints with a longer timeout took more than `limit_ns`; else empty."""
+    paths = set()
+    for request in requests.of(period):
+        if request.is_timed and request.latency_ns > limit_ns:
+            if request.failed or not request.timeout.is_long:
+                return ""
+            paths.add(_path_of(request.endpoint))
+    if not paths:
+        return ""
+    return (
+        f"only {names(sorted(paths)[:MOST_NAMED])} took longer, within a timeout of its own: give the bound "
+        "an `endpoint` to leave that out"
+    )
+
+
+def timeout_doubts(requests: Requests, whole: Period, judged_until_ns: int) -> Iterator[Reason]:
+    """Why the endpoints' own timeouts rule out a Pass. `whole` lasts as long as the load."""
+    # A longer timeout that matches nothing can only make the run stricter than it was meant to be.
+    timeouts = requests.timeouts
+    for entry in requests.unused_timeouts():
+        if timeouts.endpoints_ms[entry] < timeouts.request_ms:
+            yield doubts.TIMEOUT_UNUSED.about(endpoint=printable(entry))
+    pending = [each for each in requests.pending(whole) if each.operation.start < judged_until_ns]
+    if not any(each.timeout.is_long for each in pending):
+        return
+    longest_ns: Counter[str | None] = Counter()
+    for request in requests.of(whole):
+        if not request.problem:
+            own = request.timeout.entry
+            longest_ns[own] = max(longest_ns[own], request.latency_ns)
+    for request in pending:
+        # A long poll is always open, so it is suspect only once it has waited for longer than any answer.
+        usual_ns = longest_ns[request.timeout.entry] + requests.timeout_ns
+        if request.timeout.is_long and request.latency_ns > usual_ns:
+            waited, timeout = duration(request.latency_ns), duration(request.timeout.ns)
+            yield doubts.STILL_OPEN.about(endpoint=request.endpoint, waited=waited, timeout=timeout)
+            return
