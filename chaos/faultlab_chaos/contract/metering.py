@@ -51,6 +51,8 @@ class Flow(msgspec.Struct, frozen=True, array_like=True):
     is_client: bool
     """Whether `port` is the peer's."""
     counts: tuple[Count, ...]
+    connections: int = 1
+    """How many TCP connections carried these messages; 1 for other protocols."""
 
 
 class MeterReading(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):

@@ -37,11 +37,14 @@ class FlowKey(NamedTuple):
     is_client: bool
 
 
-Sizes = Counter[tuple[bool, int]]
-"""Messages by whether the pod sent them, and by size."""
+@dataclass
+class FlowCounts:
+    sizes: Counter[tuple[bool, int]] = field(default_factory=Counter)
+    """Messages by whether the pod sent them, and by size."""
+    connections: set["_Connection"] = field(default_factory=set)
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class _Connection:
     flow: FlowKey
     ends: dict[bool, int] = field(default_factory=dict)
@@ -60,9 +63,9 @@ class MessageCounter:
     def __init__(self, probe_ports: range) -> None:
         self._probe_ports = probe_ports
         self._connections: dict[tuple[bytes, int, int], _Connection] = {}
-        self._flows: defaultdict[FlowKey, Sizes] = defaultdict(Counter)
+        self._flows: defaultdict[FlowKey, FlowCounts] = defaultdict(FlowCounts)
 
-    def count(self, packets: Iterable[Packet], now_s: float) -> dict[FlowKey, Sizes]:
+    def count(self, packets: Iterable[Packet], now_s: float) -> dict[FlowKey, FlowCounts]:
         """Returns the messages that have become complete since the last call."""
         for packet in packets:
             with suppress(struct.error, IndexError):  # A packet that is shorter than its own headers.
@@ -70,7 +73,7 @@ class MessageCounter:
         for connection in self._connections.values():
             if connection.size and abs(now_s - connection.began_s) > ONE_GO_S:
                 self._complete(connection)
-        flows, self._flows = self._flows, defaultdict(Counter)
+        flows, self._flows = self._flows, defaultdict(FlowCounts)
         return flows
 
     def _add(self, packet: Packet) -> None:
@@ -136,10 +139,11 @@ class MessageCounter:
         if connection.size:
             size = connection.size if connection.scraper is None else SCRAPE
             self._note(connection.flow, connection.sent, size)
+            self._flows[connection.flow].connections.add(connection)
             connection.size = 0
 
     def _note(self, flow: FlowKey, sent: bool, size: int) -> None:
-        sizes = self._flows[flow]
+        sizes = self._flows[flow].sizes
         has_room = size <= 0 or (sent, size) in sizes or len(sizes) < MAX_SIZES
         sizes[sent, size if has_room else OTHER_SIZE] += 1
 

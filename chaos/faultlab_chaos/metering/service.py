@@ -4,7 +4,7 @@ import functools
 import socket
 import threading
 import time
-from collections import Counter, defaultdict
+from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -12,7 +12,7 @@ from faultlab_chaos.agent.containers import ContainerFinder
 from faultlab_chaos.contract.metering import LEASE_S, Count, Flow, MeterReading, MeterReadings, ReadMeters
 from faultlab_chaos.contract.wire import PodRef
 from faultlab_chaos.errors import ChaosError
-from faultlab_chaos.metering.messages import MessageCounter, Sizes
+from faultlab_chaos.metering.messages import MessageCounter
 from faultlab_chaos.metering.tap import Tap
 
 MAX_METERS: Final = 256
@@ -86,13 +86,10 @@ def _close(meter: _Meter) -> None:
 def _reading(meter: _Meter) -> MeterReading:
     packets, missed = meter.tap.read()
     scale = 1 + missed / max(len(packets), 1)
-    by_peer: defaultdict[tuple[str, int, bool], Sizes] = defaultdict(Counter)
-    for key, sizes in meter.counter.count(packets, time.time()).items():
-        by_peer[_peer(key.address), key.port, key.is_client].update(sizes)
     flows = []
-    for (peer, port, is_client), sizes in by_peer.items():
-        counts = tuple(Count(sent, size, round(count * scale)) for (sent, size), count in sizes.items())
-        flows.append(Flow(peer, port, is_client, counts))
+    for key, flow in meter.counter.count(packets, time.time()).items():
+        counts = tuple(Count(sent, size, round(count * scale)) for (sent, size), count in flow.sizes.items())
+        flows.append(Flow(_peer(key.address), key.port, key.is_client, counts, len(flow.connections) or 1))
     return MeterReading(tuple(flows), is_sample=missed > 0)
 
 

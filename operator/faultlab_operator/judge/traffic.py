@@ -39,7 +39,7 @@ def traffic_notes(record: RunRecord) -> list[str]:
         for each in rounds:
             if each.met == "unclear":
                 notes.append(
-                    f"{each.fault} met only a few messages, which may have been keep-alives and not work: "
+                    f"{each.fault} met only messages that may have been keep-alives or polls, and not work: "
                     "see the table of traffic."
                 )
             elif each.problem:

@@ -89,7 +89,7 @@ elif ROLE == "monitor":
     every(2, links["scraped"].ask, b"GET /metrics HTTP/1.1")
     every(1.5, links["watched"].ask, b"GET /status HTTP/1.1")
 elif ROLE in ("worker", "poller"):
-    every(0.2, links["broker"].ask, b"POP busy" if ROLE == "worker" else b"POP empty")
+    every(0.5, links["broker"].ask, b"POP busy" if ROLE == "worker" else b"POP empty")
 elif ROLE == "statsd":
     inbox = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     inbox.bind(("", PORT))

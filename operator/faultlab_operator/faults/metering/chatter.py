@@ -19,6 +19,8 @@ SHORTEST_S: Final = 0.9
 """No rate is taken over less time, and messages that are closer together may have one cause."""
 AT_ONCE_S: Final = 2.0
 """How soon after `loaded` has begun the load's first request has its consequences."""
+FASTEST_PER_S: Final = 3.0
+"""No keep-alive is more frequent on one connection. A worker that takes another program's jobs may be."""
 PROBES_PER_S: Final = 2.0
 """What probes with a period of several seconds add up to. A few quiet seconds may miss them."""
 
@@ -47,9 +49,14 @@ class Witness(NamedTuple):
     times: Times
 
 
-def nature_of(series: Series, times: Times, replicas: Sequence[Witness], *, is_client: bool) -> Nature:
+def nature_of(
+    series: Series, times: Times, replicas: Sequence[Witness], *, is_client: bool, connections: int
+) -> Nature:
+    """`is_client` is the pod's part in the flow, and `connections` are those that the flow uses at a time."""
     if grew_with_the_load(series, times) or _began_with_the_load(series, times):
         return "work"
+    if any(series.count(span) > FASTEST_PER_S * connections * span.length_s for span in times.under_load):
+        return "unclear"
     # A slow worker takes its first job at once, and works off its backlog after the load at the same pace.
     if is_client and times.loaded.start_s < series.times_s[0] <= times.loaded.start_s + AT_ONCE_S:
         return "unclear"

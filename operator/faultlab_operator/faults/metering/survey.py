@@ -182,7 +182,9 @@ class Survey:
         if shape.size == SCRAPE:  # Their period may be longer than the run.
             return "work" if chatter.grew_with_the_load(series, times) else "chatter"
         replicas = list(self._witnesses(trace, key, shape, fault))[:MOST_WITNESSES]
-        return chatter.nature_of(series, times, replicas, is_client=key.is_client)
+        return chatter.nature_of(
+            series, times, replicas, is_client=key.is_client, connections=trace.connections[key]
+        )
 
     def _witnesses(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Iterator[Witness]:
         wanted = self._of_groups(key)

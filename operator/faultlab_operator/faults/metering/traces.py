@@ -12,6 +12,7 @@ NODE: Final = ""
 MAX_FLOWS: Final = 64
 """For each pod. Further ones are merged into one, which counts as work."""
 MAX_PODS: Final = 1024
+PAGE_BYTES: Final = 1000
 
 
 class Pod(NamedTuple):
@@ -45,10 +46,8 @@ class Shape(NamedTuple):
     size: int
 
     def resembles(self, other: "Shape") -> bool:
-        """A counter or a time in a message changes its size a little, and a page of figures has many."""
-        if min(self.size, other.size) <= 0:
-            return self == other
-        tolerance = 1 + self.size // (8 if self.size >= 1000 else 20)
+        """A job may be one byte longer than an empty answer. But a page of figures always varies a little."""
+        tolerance = self.size // 8 if self.size >= PAGE_BYTES else 0
         return self.sent == other.sent and abs(self.size - other.size) <= tolerance
 
 
@@ -66,6 +65,8 @@ class Trace:
     gaps: Series = field(default_factory=Series)
     """The readings after which messages may be missing."""
     flows: dict[FlowKey, Flow] = field(default_factory=dict)
+    connections: dict[FlowKey, int] = field(default_factory=dict)
+    """The most that one reading had."""
 
 
 class Traces:
@@ -112,6 +113,7 @@ class Traces:
                 key = _FURTHER_FLOWS
                 trace.gaps.add(time_s, 1)
             flow = trace.flows.setdefault(key, {})
+            trace.connections[key] = max(trace.connections.get(key, 1), each.connections)
             by_size = key != _FURTHER_FLOWS and not self.are_partners(trace.pod, key.address)
             for count in each.counts:
                 shape = Shape(count.sent, count.size) if by_size else Shape(False, OTHER_SIZE)

@@ -16,7 +16,7 @@ def segment(time_s, sequence, size, port=40_000):
 
 def sizes(counter, packets, now_s=100):
     flows = counter.count(packets, now_s)
-    return {size: count for each in flows.values() for (_, size), count in each.items()}
+    return {size: count for each in flows.values() for (_, size), count in each.sizes.items()}
 
 
 def test_segments_sent_in_one_go_are_one_message_also_across_readings():
@@ -35,6 +35,12 @@ def test_many_sizes_and_connections_lose_no_message():
     count = 2 * MAX_CONNECTIONS
     found = sizes(MessageCounter(range(0)), [segment(1, 0, 1 + n, 33_000 + n) for n in range(count)])
     assert (len(found), found[OTHER_SIZE]) == (MAX_SIZES + 1, count - MAX_SIZES)
+
+
+def test_a_flow_knows_how_many_connections_carried_it():
+    packets = [segment(second, 6 * second, 6, port) for second in (1, 2) for port in (40_000, 40_001, 40_002)]
+    (flow,) = MessageCounter(range(0)).count(packets, 100).values()
+    assert (flow.sizes.total(), len(flow.connections)) == (6, 3)
 
 
 def test_a_packet_that_was_cut_short_is_skipped():

@@ -50,17 +50,23 @@ def fault_on(*pods, **fields):
 
 
 def readings_of(talks, seed):
-    """By tick and pod: the counts of each flow."""
-    chance, ticks = random.Random(seed), defaultdict(lambda: defaultdict(Counter))
-    for talk in talks:
+    """By tick and pod: the messages of each flow. Each talk has a connection of its own, with its number."""
+    chance, ticks = random.Random(seed), defaultdict(lambda: defaultdict(list))
+    for number, talk in enumerate(talks):
         time_s = talk.start_s + (chance.uniform(0, talk.period_s) if talk.phase_s is None else talk.phase_s)
         while time_s < talk.end_s:
             for own, peer, is_client in ((talk.client, talk.server, True), (talk.server, talk.client, False)):
                 for sent, size in zip((is_client, not is_client), talk.sizes, strict=True):
                     if time_s > 0 and size is not None:
-                        ticks[int(time_s * 2) + 1, own][peer, is_client][sent, size] += 1
+                        ticks[int(time_s * 2) + 1, own][peer, is_client].append((number, sent, size))
             time_s += talk.period_s * chance.uniform(1, 1.02)
     return ticks
+
+
+def flow_of(peer, is_client, messages):
+    shapes = Counter((sent, size) for _, sent, size in messages)
+    counts = tuple(Count(*shape, count) for shape, count in shapes.items())
+    return Flow(peer, 80, is_client, counts, len({number for number, _, _ in messages}))
 
 
 def measured(talks, fault, seed=0, alter=lambda _time_s, _pod, reading: (_pod, reading)):
@@ -69,10 +75,7 @@ def measured(talks, fault, seed=0, alter=lambda _time_s, _pod, reading: (_pod, r
     for tick in range(int(2 * (END + LONGEST_WAIT_S))):
         pods, readings = [], {}
         for name, group in GROUPS.items():
-            flows = tuple(
-                Flow(peer, 80, is_client, tuple(Count(*shape, count) for shape, count in counts.items()))
-                for (peer, is_client), counts in ticks[tick, name].items()
-            )
+            flows = tuple(flow_of(*key, messages) for key, messages in ticks[tick, name].items())
             pod, reading = alter(tick / 2, Pod(name, name, (name,), group), MeterReading(flows, tick == 0))
             pods.append(pod)
             readings |= {name: reading} if reading else {}
@@ -99,11 +102,11 @@ IDLE = {
     "the kubelet's probes": [Talk(NODE, "db-0", 1), Talk(NODE, "db-0", 10, sizes=(99, 120))],
     "a keep-alive": [PING],
     "a pool of keep-alives": [PING] * 10,
-    "a fast keep-alive": [PING._replace(period_s=0.1)],
+    "a fast keep-alive": [PING._replace(period_s=0.5)],
     "a slow keep-alive": [PING._replace(period_s=5)],
     "a very slow keep-alive": [PING._replace(period_s=15)],
     "its own keep-alive": [Talk("db-0", "queue", 1)],
-    "polling an empty queue": [Talk("db-0", "queue", 0.1)],
+    "polling an empty queue": [Talk("db-0", "queue", 0.5)],
     "a keep-alive that cannot connect": [
         PING._replace(end_s=ONSET),
         Talk("web-0", "db-0", 0.05, ONSET, HEAL, (CONNECT, None)),
@@ -127,7 +130,8 @@ BUSY = {
     "work that looks like the keep-alive": [PING, work("web-0", "db-0", 0.3, sizes=PING.sizes)],
     "datagrams of one byte": [work("web-0", "db-0", 2, sizes=(1, None))],
     "heartbeats between replicas": [Talk("db-0", "db-1", 1)],
-    "jobs among polls": [Talk("db-0", "queue", 0.1), work("db-0", "queue", 3, sizes=(6, 12))],
+    "jobs among polls": [Talk("db-0", "queue", 0.5), work("db-0", "queue", 3, sizes=(6, 8))],
+    "jobs that another program makes": [Talk("db-0", "queue", 0.2)],
     "a backlog": [work("db-0", "queue", 0.5, end_s=NEVER, phase_s=0.1)],
     "a slow worker's backlog": [work("db-0", "queue", 4, end_s=NEVER, phase_s=0.3)],
     "delayed jobs": [work("queue", "db-0", 0.5, LOAD + 5, END + 5)],
@@ -221,7 +225,7 @@ def test_a_meter_that_cannot_start_says_why():
 
 def test_the_busiest_pod_has_the_most_work_of_late_and_not_the_most_chatter():
     talks = [
-        Talk("queue", "db-0", 0.02),
+        *[Talk("queue", "db-0", 0.5)] * 25,
         work("web-0", "db-1", 0.5),
         work("load", "web-1", 0.01, end_s=ONSET - 2),
     ]
