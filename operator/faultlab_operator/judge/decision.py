@@ -55,11 +55,11 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     doubts = (
         *invalidity_reasons(measured, subject),
         *idle_target_doubts(record),
-        *unfollowed_writes(record, checks),
         *subject.doubts(),
         *unready_doubts(record, subject.unready),
     )
     checks += check_audits(measured, subject.steady_state, doubts)
+    doubts += tuple(unfollowed_writes(record, checks))
     return Decision(
         verdict=_verdict(record, checks, doubts),
         checks=tuple(checks),

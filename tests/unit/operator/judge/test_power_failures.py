@@ -14,6 +14,7 @@ from faultlab_operator.report.page import render_report
 
 from tests.unit.operator.judge.service_run import BEGINS, HEALED, OK, REFUSED, between, service_run
 from tests.unit.operator.judge.short_run import judged
+from tests.unit.operator.judge.test_audits import FAILED, audited
 
 ERRORS = '{check: errorRate, during: fault, atMost: "0.01"}'
 ERRORS_EXPECTED = '{anomaly: errorRateTooHigh, during: fault, atMost: "0.01"}'
@@ -46,6 +47,14 @@ def test_only_a_pod_without_a_followed_file_spoils_a_run(tmp_path: Path, failure
     document = judged(run_with(failures, service, expect), tmp_path)
     assert document.verdict == verdict
     assert document.doubts == (("writesNotFollowed",) if verdict == "Inconclusive" else ())
+
+
+@pytest.mark.slow
+def test_a_loss_that_an_audit_found_is_not_doubted(tmp_path: Path) -> None:
+    run = audited(FAILED)
+    run.record = replace(run.record, faults=(replace(run.record.faults[0], power_failures=(MAPPED,)),))
+    document = judged(run, tmp_path)
+    assert (document.verdict, document.doubts) == ("Fail", ())
 
 
 @pytest.mark.parametrize(("check", "stands"), [("acknowledgedWritesKept", True), ("errorRate", False)])
