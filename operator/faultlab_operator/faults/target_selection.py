@@ -12,10 +12,10 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
+from faultlab_operator.faults.busiest import by_traffic
 from faultlab_operator.faults.cluster_ips import find_services
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
-from faultlab_operator.faults.metering.busiest import by_traffic
 from faultlab_operator.faults.pods import COMPONENT, protection
 from faultlab_operator.faults.resource import BY_SYSTEM, ContainerSpec, FaultResource, FaultStatus
 from faultlab_operator.faults.rounds import next_time

@@ -9,10 +9,10 @@ from faultlab.contract.run import FaultRecord
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
-from faultlab_operator.faults.metering.sampler import TrafficSampler, pod_of
-from faultlab_operator.faults.metering.survey import Survey
-from faultlab_operator.faults.metering.traces import Pod
+from faultlab_operator.faults.traffic_sampler import TrafficSampler, pod_of
 from faultlab_operator.loads.pod import load_pod_name
+from faultlab_operator.metering.survey import Survey
+from faultlab_operator.metering.traces import Pod
 from faultlab_operator.scenario.manifests import fault_name, load_name
 from faultlab_operator.scenario.nemesis.plan import Scripted, planned_faults
 from faultlab_operator.scenario.resource import Scenario

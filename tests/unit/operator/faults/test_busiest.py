@@ -4,7 +4,7 @@ import pytest
 
 from faultlab_chaos.contract.metering import Count, Flow, MeterReading, MeterReadings
 from faultlab_operator.core import Key
-from faultlab_operator.faults.metering import busiest
+from faultlab_operator.faults import busiest
 
 from tests.unit.operator.faults.fakes import NAMESPACE
 from tests.unit.operator.faults.stepping import SteppedLab

@@ -10,10 +10,10 @@ from faultlab.contract.pod_traffic import FaultTraffic, Met, PodTraffic
 from faultlab.contract.run import FaultRecord
 from faultlab_chaos.contract.metering import CONNECT, OTHER_SIZE, SCRAPE
 from faultlab_operator.common.times import NS_PER_S, wall_ns
-from faultlab_operator.faults.metering import chatter
-from faultlab_operator.faults.metering.chatter import Nature, Times, Witness
-from faultlab_operator.faults.metering.series import Series, Span
-from faultlab_operator.faults.metering.traces import NODE, Flow, FlowKey, Shape, Trace, Traces
+from faultlab_operator.metering import chatter
+from faultlab_operator.metering.chatter import Nature, Times, Witness
+from faultlab_operator.metering.series import Series, Span
+from faultlab_operator.metering.traces import NODE, Flow, FlowKey, Shape, Trace, Traces
 
 LAST_ANSWERS_S: Final = 1.0
 """How long the load's last requests may still have consequences."""

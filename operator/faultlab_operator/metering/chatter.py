@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final, Literal, NamedTuple, TypeAlias
 
-from faultlab_operator.faults.metering.series import Series, Span
+from faultlab_operator.metering.series import Series, Span
 
 Nature: TypeAlias = Literal["work", "chatter", "unclear", "pending"]
 """`pending` is unclear so far, and may turn out to be chatter if the measurement goes on."""

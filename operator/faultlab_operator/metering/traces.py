@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from faultlab_chaos.contract.metering import MAX_SIZES, OTHER_SIZE, MeterReading
-from faultlab_operator.faults.metering.series import Series
+from faultlab_operator.metering.series import Series
 
 NODE: Final = ""
 """The address of whatever comes from the pod's node or from the operator."""

@@ -18,8 +18,8 @@ from faultlab_chaos.contract.wire import AGENT_PORT, PodRef
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.errors import AgentError
-from faultlab_operator.faults.metering.traces import NODE, Pod, Traces
 from faultlab_operator.faults.pods import addresses_of, located_network, protection
+from faultlab_operator.metering.traces import NODE, Pod, Traces
 
 log = logging.getLogger(__name__)
 

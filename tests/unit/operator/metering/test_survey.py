@@ -11,9 +11,9 @@ from faultlab.contract.replacement import RemovedPod, Replacement
 from faultlab.contract.run import CutEdge, FaultRecord
 from faultlab_chaos.contract.metering import CONNECT, SCRAPE, Count, Flow, MeterReading
 from faultlab_operator.common.times import from_wall_ns
-from faultlab_operator.faults.metering.series import MAX_READINGS, Series, Span
-from faultlab_operator.faults.metering.survey import Survey
-from faultlab_operator.faults.metering.traces import NODE, Pod, Traces
+from faultlab_operator.metering.series import MAX_READINGS, Series, Span
+from faultlab_operator.metering.survey import Survey
+from faultlab_operator.metering.traces import NODE, Pod, Traces
 from faultlab_operator.scenario.collection.run_traffic import LONGEST_WAIT_S
 
 EPOCH = 1_800_000_000

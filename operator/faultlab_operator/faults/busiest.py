@@ -8,9 +8,9 @@ from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
-from faultlab_operator.faults.metering.sampler import TrafficSampler, pod_of
-from faultlab_operator.faults.metering.survey import Survey
-from faultlab_operator.faults.metering.traces import Pod
+from faultlab_operator.faults.traffic_sampler import TrafficSampler, pod_of
+from faultlab_operator.metering.survey import Survey
+from faultlab_operator.metering.traces import Pod
 from faultlab_operator.services import Services
 
 MEASURE_S: Final = 2.0

@@ -1,1 +1,0 @@
-"""Measures the traffic of pods, tells work from chatter, and says which of them a fault met."""
