@@ -112,6 +112,17 @@ def journal(weakness: str) -> list[Document]:
     return [source, *workload("cache", 6379, [main], kind="StatefulSet", volumes=volumes)]
 
 
+def feed(role: str, weakness: str) -> list[Document]:
+    """A service of `feeds.py` as `web`. The lab's own image has gRPC."""
+    main = container(
+        "app", "faultlab/faultlab" if role == "grpc" else PYTHON,
+        "python", "-c", (FOLDER / "feeds.py").read_text(),
+        env=[{"name": "ROLE", "value": role}, {"name": "WEAKNESS", "value": weakness}],
+        readinessProbe={"tcpSocket": {"port": 8080}, "periodSeconds": 1},
+    )  # fmt: skip
+    return workload("web", 8080, [main])
+
+
 def fault(kind: str, at: str = "1s", duration: str = "6s", **spec: Any) -> Document:
     return {"at": at, "fault": {"kind": kind, "spec": {**spec, "duration": duration}}}
 

@@ -4,7 +4,19 @@ weakness alone. That is usually in the system, and sometimes in the test: in its
 from collections.abc import Callable
 from typing import NamedTuple
 
-from .manifests import PYTHON, Document, app, fault, idler, journal, of_example, of_service, of_store, redis
+from .manifests import (
+    PYTHON,
+    Document,
+    app,
+    fault,
+    feed,
+    idler,
+    journal,
+    of_example,
+    of_service,
+    of_store,
+    redis,
+)
 from tests.support.programs import REDIS
 
 FEW_ERRORS = {"check": "errorRate", "during": "fault", "atMost": "0.05"}
@@ -156,6 +168,20 @@ def grpc_blocks_the_load(weak: bool) -> Document:
     spec = of_service(shop("", weak), "blocks", "/items", PAUSE_STOCK, FEW_ERRORS)
     spec["load"]["locustfile"]["env"] |= {"BLOCKS": "yes"} if weak else {}
     return spec
+
+
+@row("^SSE prices was in steady use until the fault, and never again", "Inconclusive")
+def push_that_never_resumes(weak: bool) -> Document:
+    systems = [*feed("events", "subscribes-once" if weak else ""), *redis("--save", "")]
+    return of_service(systems, "subscribers", "/", KILL_CACHE, FEW_ERRORS, RECOVERS)
+
+
+@row("^errorRate .*no answer")
+def grpc_deadline_exceeded(weak: bool) -> Document:
+    """The calls' deadline is shorter than `requestTimeout`, so only their error shows that they timed out."""
+    systems = [*feed("grpc", "no-timeout" if weak else ""), *app("stock")]
+    spec = of_service(systems, "grpc_callers", "/Shop/Items", PAUSE_STOCK, FEW_ERRORS)
+    return {**spec, "failures": ["5..", "timeout", "connection"]}
 
 
 @row("^acknowledgedWritesKept")
