@@ -8,7 +8,7 @@ from array import array
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from itertools import pairwise
+from itertools import compress, pairwise
 from typing import Final, NamedTuple
 
 from faultlab_operator.common.formatting import names
@@ -147,7 +147,7 @@ class Silences:
             due = int(pace.per_second * calm_ns / NS_PER_S)
             if calm_ns < shortest_ns or due < ABANDONED:
                 continue
-            fault = next((each for each in self._faults if _ended_by(each, uses, pace, gap)), None)
+            fault = _cause_of(gap, self._faults, uses, pace)
             if fault and not self._lost_its_users(uses, pace, gap) and not self._finished(uses, gap, fault):
                 yield SilentEndpoint(name, gap, gap.end_ns == end_ns, due, shortest_ns)
 
@@ -209,19 +209,22 @@ def _count_bursts_once(starts: Sequence[int], burst_ns: int) -> int:
     return count
 
 
-def _ended_by(fault: Window, uses: _Uses, pace: _Pace, gap: Window) -> bool:
-    """Whether the endpoint was in use when the fault began, and did not work again before the gap."""
-    first = bisect_left(uses.starts, fault.start_ns)
-    if max(uses.ends[:first], default=0) < fault.start_ns - pace.tolerated_gap_ns:
-        return False
-    served = [uses.ends[place] for place in range(bisect_left(uses.starts, gap.end_ns)) if uses.served[place]]
-    if gap.end_ns <= fault.end_ns or max(served) > fault.end_ns + BACKLOG_NS:
-        return False
-    if max(served) <= fault.end_ns:
-        return True
-    # It was served just after the fault. That was a backlog only if the fault had interrupted it.
-    since_onset = sorted(each for each in served if each > fault.start_ns)
-    return _longest_gap_ns([fault.start_ns, *since_onset]) > pace.tolerated_gap_ns
+def _cause_of(gap: Window, faults: Sequence[Window], uses: _Uses, pace: _Pace) -> Window | None:
+    """The fault that found the endpoint in use, and after which it did not work again until the gap."""
+    served = sorted(compress(uses.ends[: bisect_left(uses.starts, gap.end_ns)], uses.served))
+    for fault in faults:
+        if gap.end_ns <= fault.end_ns or served[-1] > fault.end_ns + BACKLOG_NS:
+            continue
+        last_use_ns = max(uses.ends[: bisect_left(uses.starts, fault.start_ns)], default=0)
+        if last_use_ns < fault.start_ns - pace.tolerated_gap_ns:
+            continue
+        if served[-1] <= fault.end_ns:
+            return fault
+        # It was served just after the fault. That was a backlog only if the fault had interrupted it.
+        since_onset = served[bisect_left(served, fault.start_ns) :]
+        if _longest_gap_ns([fault.start_ns, *since_onset]) > pace.tolerated_gap_ns:
+            return fault
+    return None
 
 
 def _longest_gap_ns(moments: Sequence[int]) -> int:

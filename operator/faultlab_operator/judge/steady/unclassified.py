@@ -55,7 +55,9 @@ def _count(requests: Requests, period: Period) -> tuple[int, int, str]:
 
 
 def _is_left_out(request: Request) -> bool:
-    return not request.failed and (request.operation.error or "").startswith(UNCLASSIFIED)
+    """A request with a status has no `problem` unless `failures` lists it: it was answered."""
+    is_unlisted = bool(request.problem) and not request.failed
+    return is_unlisted and (request.operation.error or "").startswith(UNCLASSIFIED)
 
 
 def _counted(request: Request) -> Request:

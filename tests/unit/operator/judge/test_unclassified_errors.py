@@ -27,6 +27,11 @@ def test_a_bound_that_they_would_break_is_unknown(tmp_path: Path, end_ns: int, e
     assert 'an error that the lab cannot classify, such as "LinkError: E42"' in verdict.reasons[0]
 
 
+def test_an_exception_after_an_answer_leaves_it_to_the_status(tmp_path: Path) -> None:
+    service = between(BEGINS, HEALED, STRANGE._replace(status=200))
+    assert verdict_of(tmp_path, service, ERRORS, failures=SOME_KINDS).verdict == "Pass"
+
+
 @pytest.mark.parametrize("spec", [{}, {"failures": ["rejected"]}])
 def test_they_count_as_rejected(tmp_path: Path, spec: dict[str, list[str]]) -> None:
     service = between(BEGINS, HEALED, STRANGE, "GET /cart")

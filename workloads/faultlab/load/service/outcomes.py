@@ -32,8 +32,11 @@ def failure(exception: object, status: int | None) -> tuple[EventType, str]:
 
 def rejection(exception: BaseException, explained: str) -> str:
     """The error of a request that fails because its task raised. `explained` says what, and where."""
-    is_of_the_file = type(exception).__module__ == "builtins" or classify(exception) == "rejected"
-    return f"{'rejected: ' if is_of_the_file else UNCLASSIFIED}{_short(explained)}"
+    kind = classify(exception)
+    is_of_a_client = kind == "status" or any(
+        type(each).__module__ != "builtins" or grpc_code(each) for each in causes(exception)
+    )
+    return f"{UNCLASSIFIED if is_of_a_client and kind != 'rejected' else 'rejected: '}{_short(explained)}"
 
 
 def is_unanswered(exception: BaseException) -> bool:

@@ -213,7 +213,8 @@ def test_an_exception_that_is_its_own_cause_or_whose_property_raises_does_no_har
     assert failure(error, None) == ("fail", "unclassified: Odd")
 
 
-def test_a_tasks_exception_is_unclassified_only_if_a_library_raised_it() -> None:
+def test_a_tasks_exception_is_unclassified_only_if_it_may_be_a_clients() -> None:
     assert rejection(ValueError("no price"), "line 3") == "rejected: line 3"
     assert rejection(rpc_error("NOT_FOUND"), "line 3") == "rejected: line 3"
-    assert rejection(rpc_error("INTERNAL"), "line 3") == "unclassified: line 3"
+    for error in (wrapped(rpc_error("INTERNAL")), Exception("StatusCode.INTERNAL"), Exception("HTTP 503")):
+        assert rejection(error, "line 3") == "unclassified: line 3"
