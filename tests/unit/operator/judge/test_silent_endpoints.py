@@ -6,10 +6,11 @@ from itertools import count
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from faultlab.history.events import Event
 
-from tests.unit.operator.judge.sample import MS, S, Sample
+from tests.unit.operator.judge.sample import MS, S, Sample, at
 from tests.unit.operator.judge.service_run import (
     BEGINS,
     ENDS,
@@ -125,7 +126,8 @@ def test_a_client_that_gives_up_after_some_failures_is_missed(tmp_path: Path) ->
 def test_the_logins_of_users_who_start_until_the_fault_are_not_missed(tmp_path: Path, requests: int) -> None:
     made = sound()
     for user, start_ns in enumerate(range(0, BEGINS, 300 * MS), 10):
-        add(made, "POST /login", user, range(start_ns, start_ns + requests * 50 * MS, 50 * MS))
+        attempts = 1 + user % requests
+        add(made, "POST /login", user, range(start_ns, start_ns + attempts * 50 * MS, 50 * MS))
         add(made, "GET /", user, range(start_ns + S, ENDS, S))
     assert judged(made, tmp_path).verdict == "Pass"
 
@@ -138,6 +140,14 @@ def test_rare_tasks_are_not_missed(tmp_path: Path) -> None:
             start_ns, requests = chance.randrange(ENDS - S), chance.choice((1, 6))
             times_ns = range(start_ns, start_ns + requests * 30 * MS, 30 * MS)
             add(made, f"GET /report-{task}x", chance.randrange(3), times_ns)
+    assert judged(made, tmp_path).verdict == "Pass"
+
+
+def test_two_broadcasts_are_no_steady_use(tmp_path: Path) -> None:
+    made = sound(ERRORS)
+    made.change(faults=(replace(made.record.faults[0], healed_at=at(12 * S)),))
+    for user in range(10):
+        add(made, NEWS, user, (5 * S, 9 * S))
     assert judged(made, tmp_path).verdict == "Pass"
 
 
