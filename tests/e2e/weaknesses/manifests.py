@@ -5,6 +5,7 @@ from typing import Any
 
 import yaml
 
+from faultlab_cli.lab_manifests import IMAGE
 from faultlab_operator.overrides import vary
 
 from tests.support import ROOT
@@ -115,7 +116,7 @@ def journal(weakness: str) -> list[Document]:
 def feed(role: str, weakness: str) -> list[Document]:
     """A service of `feeds.py` as `web`. The lab's own image has gRPC."""
     main = container(
-        "app", "faultlab/faultlab" if role == "grpc" else PYTHON,
+        "app", IMAGE if role == "grpc" else PYTHON,
         "python", "-c", (FOLDER / "feeds.py").read_text(),
         env=[{"name": "ROLE", "value": role}, {"name": "WEAKNESS", "value": weakness}],
         readinessProbe={"tcpSocket": {"port": 8080}, "periodSeconds": 1},
