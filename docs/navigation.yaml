@@ -45,6 +45,7 @@
     - compose.md
     - load.md
     - steady-state.md
+    - new-users.md
     - traffic.md
     - audits.md
     - command-line.md

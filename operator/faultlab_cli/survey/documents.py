@@ -25,6 +25,8 @@ class Proposal(NamedTuple):
     extra_s: int = 0
     """How long the run may have to wait for pods to stop and to start."""
     users: int = 10
+    reconnects: bool = True
+    """Whether a service's users replace their connections regularly."""
 
 
 def fault(kind: str, duration_s: int = 8, /, **spec: Any) -> Document:

@@ -41,6 +41,8 @@ class Entrance(NamedTuple):
     type: str
     """The Service's; Headless for one without a cluster IP."""
     route: Route | None
+    endpoints: int
+    """How many of the workload's pods are certainly behind it."""
 
     @property
     def takes_http(self) -> bool:
@@ -102,6 +104,9 @@ def behind(service: Object, workloads: Sequence[Workload]) -> list[Workload]:
 def entrances_of(service: Object, workload: Workload, routes: Sequence[Route]) -> Iterator[Entrance]:
     name, spec = service["metadata"]["name"], service["spec"]
     kind = "Headless" if spec.get("clusterIP") == "None" else spec.get("type", "ClusterIP")
+    selector = spec.get("selector")
+    # Other Services lead to the primary alone, or to one pod by its name.
+    endpoints = workload.replicas if selector and selector.items() <= workload.labels.items() else 1
     for port in spec.get("ports") or ():
         if port.get("protocol", "TCP") != "TCP":
             continue
@@ -113,7 +118,7 @@ def entrances_of(service: Object, workload: Workload, routes: Sequence[Route]) -
         if kind == "Headless":
             # The name of a headless Service resolves to the pods, so nothing translates its ports.
             number = _target(port, workload).get("containerPort") or number
-        yield Entrance(name, number, workload, _protocol(port, workload, route), kind, route)
+        yield Entrance(name, number, workload, _protocol(port, workload, route), kind, route, endpoints)
 
 
 def _target(port: Object, workload: Workload) -> Object:

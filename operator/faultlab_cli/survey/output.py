@@ -12,6 +12,7 @@ from faultlab_cli.survey.documents import Document
 from faultlab_cli.survey.entrances import Entrance
 from faultlab_cli.survey.inventory import Inventory
 from faultlab_cli.survey.proposals import Plan
+from faultlab_operator.common.formatting import counted
 
 
 class _Dumper(yaml.SafeDumper):
@@ -91,10 +92,14 @@ def _entrance(entrance: Entrance) -> str:
 def _expectation(expect: Document) -> str:
     if (expect["check"], expect.get("atMost")) == ("errorRate", "0"):
         return "no failed request"
+    if (expect["check"], expect.get("atMost")) == ("restarts", "0"):
+        return "no restart"
     words: dict[str, Callable[[Any], str]] = {
+        "readyEndpoints": lambda bound: f"at least {counted(int(bound), 'ready endpoint')}",
+        "restarts": lambda bound: f"at most {counted(int(bound), 'restart')}",
         "errorRate": lambda bound: f"at most {float(bound):.0%} errors".replace("%", " %"),
         "p99": "99 % of requests within {}".format,
         "recovered": "back to normal within {}".format,
         "acknowledgedWritesKept": lambda _: "no acknowledged write lost",
     }
-    return words[expect["check"]](expect.get("atMost"))
+    return words[expect["check"]](expect.get("atMost") or expect.get("atLeast"))

@@ -21,6 +21,8 @@ from faultlab_operator.common.formatting import names
 from faultlab_operator.systems.existing.resource import MOST_MEMBERS
 
 _LOGIN: Final = re.compile(r"([^=]+)=([a-z0-9](?:[-a-z0-9.]{0,251}[a-z0-9])?)")
+_RECONNECT_EVERY: Final = "2s"
+"""Several times within a fault."""
 _TOO_MANY: Final = f"does not fit: a system has at most {MOST_MEMBERS} pods"
 _NOT_UNDER_TEST: Final = {
     "load generator": "makes load itself, and serves no users",
@@ -193,10 +195,11 @@ def _add_service(plan: Plan, inventory: Inventory, entrance: Entrance) -> None:
         "speaks": "http" if entrance.takes_http else "tcp",
         "service": {"name": entrance.service, "port": entrance.port},
     }
-    experiments = Experiments(inventory, front, members)
+    experiments = Experiments(inventory, entrance, members)
     plan.entrance, plan.members = entrance, members
     for proposal in experiments.proposals():
-        plan.scenarios.append(scenario(inventory.namespace, proposal, entrance.service, system, {}))
+        load = {"reconnectEvery": _RECONNECT_EVERY} if proposal.reconnects else {}
+        plan.scenarios.append(scenario(inventory.namespace, proposal, entrance.service, system, load))
     plan.remarks += experiments.remarks
     spared = [each for each in members if each not in experiments.hit]
     if served := [each.name for each in spared if each.store or inventory.is_served(each)]:

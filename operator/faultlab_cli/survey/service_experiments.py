@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from faultlab_cli.survey import vocabulary
 from faultlab_cli.survey.documents import Document, Proposal, container_field, fault
+from faultlab_cli.survey.entrances import Entrance
 from faultlab_cli.survey.inventory import Inventory
 from faultlab_cli.survey.replicas import name_of, stores_in
 from faultlab_cli.survey.selectors import target_of
@@ -22,6 +23,7 @@ _NO_ERRORS: Final = {"check": "errorRate", "atMost": "0", "during": "fault"}
 _FEW_ERRORS: Final = {"check": "errorRate", "atMost": "0.05", "during": "fault"}
 _CONTAINED: Final = {"check": "errorRate", "atMost": "0.5", "during": "fault"}
 _STAYS_FAST: Final = {"check": "p99", "atMost": "1s", "during": "fault"}
+_SOME_READY: Final = {"check": "readyEndpoints", "atLeast": "1", "during": "fault"}
 _RECOVERY_S: Final = 10
 _FAILOVER_S: Final = 30
 _UNPROBED_S: Final = 30
@@ -61,9 +63,10 @@ class Part(NamedTuple):
 
 
 class Experiments:
-    """`members` are the workloads of the system; `front` is the one that gets the load."""
+    """`members` are the workloads of the system; the front is the one behind the `entrance`."""
 
-    def __init__(self, inventory: Inventory, front: Workload, members: Sequence[Workload]) -> None:
+    def __init__(self, inventory: Inventory, entrance: Entrance, members: Sequence[Workload]) -> None:
+        front, self._endpoints = entrance.workload, entrance.endpoints
         self._inventory, self._members = inventory, members
         self._distances = inventory.distances(front)
         self._pods = sum(each.replicas for each in members)
@@ -174,6 +177,14 @@ class Experiments:
         recovers = {"check": "recovered", "atMost": f"{seconds}s"}
         return Proposal(f"{verb}-{part.name}", title, why, made, (*expect, recovers), seconds)
 
+    def _stays_ready(self, *, but: int = 0) -> list[Document]:
+        """The bound on the Service's endpoints if a fault may take `but` of them; none if that is all.
+
+        Among many pods some come and go anyway, so a tenth of them are spared.
+        """
+        least = self._endpoints - but - self._endpoints // 10
+        return [{"check": "readyEndpoints", "atLeast": str(least), "during": "fault"}] if least > 0 else []
+
     def _called(self, part: Part) -> str:
         callers = [each.name for each in self._callers(part)]
         who = names(callers) if 0 < len(callers) <= 3 else f"{len(callers)} workloads"
@@ -186,9 +197,8 @@ class Experiments:
             f"{self._called(part)}Latency adds up over the {calls} of a request, and fills connection pools."
         )
         made = fault("NetworkFault", of=part.target, **peers, delay={"time": "50ms"})
-        return self._propose(
-            "slow", part, f"Slow {part.name} by 50 ms each way", why, made, _FEW_ERRORS, _STAYS_FAST
-        )
+        expect = (_FEW_ERRORS, _STAYS_FAST, *self._stays_ready(), _restarts(0))
+        return self._propose("slow", part, f"Slow {part.name} by 50 ms each way", why, made, *expect)
 
     def _starve(self, services: Sequence[Part]) -> Proposal:
         part, why = self._front, "Every request passes through it"
@@ -197,10 +207,14 @@ class Experiments:
             part, why = largest, "It requests by far the most CPU"
         made = fault("StressFault", target=part.one, **container_field(part.workloads), cpu={"percent": 70})
         title = f"Take 70 % of the CPU time from one pod of {part.name}"
-        return self._propose("starve", part, title, f"{why}; a busy node does this.", made, _FEW_ERRORS)
+        # The starved pod may fail its own probes.
+        expect = (_FEW_ERRORS, *self._stays_ready(but=1 if part is self._front else 0), _restarts(1))
+        return self._propose("starve", part, title, f"{why}; a busy node does this.", made, *expect)
 
     def _cut(self, part: Part, why: str, *expect: Document) -> Proposal:
         made = fault("NetworkPartition", topology={"type": "isolate", "with": part.target})
+        # A service that is cut off may fail its own liveness probe. A store needs nobody else for that.
+        expect = (*expect, *self._stays_ready(), _restarts(0 if part.first.store else part.pods))
         return self._propose("cut", part, f"Cut {part.name} off", why, made, *expect)
 
     def _cut_optional(self, part: Part) -> Proposal:
@@ -227,7 +241,9 @@ class Experiments:
         made = fault(
             "NetworkPartition", topology={"type": "zones" if has_zones else "isolate", "with": front.one}
         )
-        yield self._propose("cut", front, title, why, made)._replace(name="cut-zone")
+        # A zone may have any number of the pods.
+        expect = () if has_zones else (*self._stays_ready(but=1), _restarts(1))
+        yield self._propose("cut", front, title, why, made, *expect)._replace(name="cut-zone")
 
     def _replacements(self) -> Iterator[Proposal]:
         """Yields the experiments that replace the front's pods, as a deployment and a node's drain do."""
@@ -272,10 +288,17 @@ class Experiments:
         ready_s = front.ready_after_s or 0
         made = fault("PodFault", min(3600, _START_S + 10 * (ready_s // 10)), target=target, action=action)
         bound = _FEW_ERRORS if action == "evict" else _NO_ERRORS
-        proposal = self._propose(action, self._front, title, why, made, bound)
+        if action == "delete":
+            ready = self._stays_ready(but=1)
+        elif action == "evict" and not front.has_budget:
+            ready = self._stays_ready(but=MOST)
+        else:  # The strategy or the budget says how many may go at a time.
+            ready = [_SOME_READY] if self._endpoints > 1 else []
+        proposal = self._propose(action, self._front, title, why, made, bound, *ready, _restarts(0))
         # Users keep their connections, so too few of them may all miss the pods that go.
         users = max(proposal.users, math.ceil(front.replicas / MOST)) if action == "evict" else proposal.users
-        return proposal._replace(extra_s=_START_S + steps * (ready_s + front.grace_s), users=users)
+        extra_s = _START_S + steps * (ready_s + front.grace_s)
+        return proposal._replace(extra_s=extra_s, users=users, reconnects=False)
 
     def _kill(self, part: Part) -> Iterator[Proposal]:
         first = part.first
@@ -303,7 +326,14 @@ class Experiments:
         if first.store and not first.has_volume:
             why += " It has no persistent volume, so it may come back empty."
         made = fault("ProcessFault", target=target, **container_field([first]), action="kill")
-        yield self._propose("kill", part, f"Kill {whom}", why, made, *expect, after_s=after_s)
+        is_front = part is self._front
+        # Where all requests may fail, the front may as well say that it is not ready.
+        ready = self._stays_ready(but=1 if is_front else 0) if expect else []
+        proposal = self._propose(
+            "kill", part, f"Kill {whom}", why, made, *expect, *ready, _restarts(0), after_s=after_s
+        )
+        # More new connections would only reach the dead pod, in the moment before it leaves the Service.
+        yield proposal._replace(reconnects=not is_front)
 
     def _primary(self, store: Part) -> tuple[Document, str] | None:
         """A target for the pod that leads, and what to call it; None if no label shows which it is."""
@@ -319,6 +349,11 @@ class Experiments:
                 "mode": "busiest" if store.first.replicas > 1 else "one",
             }, f"one pod of {store.first.name}"
         return None
+
+
+def _restarts(most: int) -> Document:
+    """For the whole run, since a liveness probe may take longer than the fault."""
+    return {"check": "restarts", "atMost": str(most)}
 
 
 def _holds_state(store: Part) -> bool:

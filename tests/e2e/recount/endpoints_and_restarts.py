@@ -48,7 +48,9 @@ def too_few_endpoints(run: Run, _: re.Match[str]) -> Values:
 
 def _is_held_by_a_kill(run: Run, restart: Json) -> bool:
     time = _on_the_clock(run, restart["timeNs"])
-    during = {fault.event["subject"] for fault in run.faults if fault.start <= time < fault.end}
+    was_stopped = restart["exitCode"] in (0, 137, 143) and restart["reason"] != "OOMKilled"
+    aftermath = 10**10 if was_stopped else 0
+    during = {fault.event["subject"] for fault in run.faults if fault.start <= time < fault.end + aftermath}
     return any(
         restart["pod"] in fault["pods"]
         and fault["containers"].get(restart["pod"]) in (None, restart["container"])

@@ -106,9 +106,19 @@ def account(request):
     return (200, {"items": LAST_KNOWN}) if is_valid else (401, {"error": "log in first"})
 
 
+def health(_request):
+    """For probes. Requests can do without the stock, so it should make no difference here."""
+    try:
+        if WEAKNESS == "probe-needs-stock":
+            stock()
+    except OSError:
+        return 503, {"error": "stock is away"}
+    return 200, {}
+
+
 ROUTES = {
     f"/{route.__name__}": route
-    for route in (items, pooled, guarded, visits, checkout, login, account, changes)
+    for route in (items, pooled, guarded, visits, checkout, login, account, changes, health)
 }
 
 

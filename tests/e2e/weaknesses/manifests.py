@@ -61,10 +61,12 @@ def app(
     timeout_s: float = 0.1,
     drain_s: int = 0,
     probe: str = "tcpSocket",
+    health_for: str = "",
     beside: tuple[Document, ...] = (),
     **settings: Any,
 ) -> list[Document]:
-    """`beside` are containers that come before the application's own."""
+    """`beside` are containers that come before the application's own. `health_for` is a probe that asks for
+    `/health`, such as `livenessProbe`."""
     check = {"port": 8080, "path": "/"} if probe == "httpGet" else {"port": 8080}
     env = {"WEAKNESS": weakness, "TIMEOUT_S": timeout_s, "DRAIN_S": drain_s}
     settings["terminationGracePeriodSeconds"] = drain_s + 1
@@ -74,6 +76,10 @@ def app(
         readinessProbe={probe: check, "periodSeconds": 1, "failureThreshold": 1},
         volumeMounts=[{"name": "code", "mountPath": "/code"}],
     )  # fmt: skip
+    if health_for:
+        health = {"httpGet": {"port": 8080, "path": "/health"}, "periodSeconds": 1, "timeoutSeconds": 2}
+        main["startupProbe"] = {**health, "failureThreshold": 120}
+        main[health_for] = {**health, "failureThreshold": 2}
     return workload(
         name, 8080, [*beside, main], volumes=[{"name": "code", "configMap": {"name": "code"}}], **settings
     )

@@ -244,3 +244,33 @@ def shared_connection(weak: bool) -> Document:
 def backend_that_no_request_needs(weak: bool) -> Document:
     systems = [*app("web"), *app("stock", probe="httpGet")]
     return of_service(systems, "plain", "/" if weak else "/items", PAUSE_STOCK, FEW_ERRORS)
+
+
+def probed_through_stock(weak: bool, probe: str, *expect: Document) -> Document:
+    """Requests can do without the stock, but the weak one's probe cannot."""
+    systems = shop("probe-needs-stock", weak, timeout_s=0.5, replicas=2, health_for=probe)
+    kill = fault("ProcessFault", duration="8s", target=STOCK, action="kill")
+    return of_service(systems, "plain", "/items", kill, *expect)
+
+
+@row("^new users could not get in .* had no ready endpoint for .* new connections failed", "Inconclusive")
+def readiness_needs_a_backend(weak: bool) -> Document:
+    return probed_through_stock(weak, "readinessProbe", FEW_ERRORS)
+
+
+@row("^errorRate .*(connection error|no answer)")
+def readiness_needs_a_backend_and_users_reconnect(weak: bool) -> Document:
+    spec = probed_through_stock(weak, "readinessProbe", FEW_ERRORS)
+    return {**spec, "load": {**spec["load"], "reconnectEvery": "1s"}}
+
+
+@row("^readyEndpoints .*had no ready endpoint")
+def all_pods_turn_unready(weak: bool) -> Document:
+    both_ready = {"check": "readyEndpoints", "during": "fault", "atLeast": "2"}
+    return probed_through_stock(weak, "readinessProbe", both_ready, FEW_ERRORS)
+
+
+@row("^restarts: containers restarted .*app of web-")
+def liveness_needs_a_backend(weak: bool) -> Document:
+    """The twin passes although the fault's kill restarts the stock."""
+    return probed_through_stock(weak, "livenessProbe", {"check": "restarts", "atMost": "0"}, FEW_ERRORS)

@@ -4,10 +4,11 @@ Connections that are open stay with their pods, even when the Service has no rea
 load can keep its bounds all through an outage for everybody else.
 """
 
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar
 
 import msgspec
 
@@ -52,6 +53,9 @@ class Attempt(NamedTuple):
     """Whether the problem is held against the service."""
 
 
+_Timed = TypeVar("_Timed", Attempt, tuple[int, int])
+
+
 class NewConnections:
     """The probe's attempts and the Service's endpoints. Runs of earlier releases have neither."""
 
@@ -62,10 +66,10 @@ class NewConnections:
         self._kinds = self._spec.failures or KINDS
         self._timeout_ms = recorded_timeouts(self._spec).request_ms
         self._leaving = list(_leaving(run.record, self.endpoints))
-        self.attempts = [each for alike in self._report.attempts for each in self._classified(alike)]
+        self._attempts = [each for alike in self._report.attempts for each in self._classified(alike)]
 
     def within(self, windows: Sequence[Window]) -> list[Attempt]:
-        return [each for each in self.attempts if any(window.holds(each.time_ns) for window in windows)]
+        return [each for window in windows for each in _during(window, self._attempts)]
 
     def failed_share(self, windows: Sequence[Window]) -> float:
         """Of new connections. Without the probe, it is the share of the time in which no pod took any."""
@@ -81,8 +85,10 @@ class NewConnections:
         Like a bound on requests, it holds for the whole period and for each fault by itself.
         """
         whole = tally.period.windows
+        if self._load_was_new(tally):
+            return ""
         for windows in (whole, *([window] for window in whole)):
-            if self.failed_share(windows) > tolerated and not self._load_was_new(tally):
+            if self.failed_share(windows) > tolerated:
                 return self._describe(windows)
         return ""
 
@@ -119,7 +125,7 @@ class NewConnections:
         """Whether the load's requests came on new connections, so that they already show how those fare."""
         connects = length_ns = 0
         for window in tally.period.windows:
-            if readings := [each for each in self._report.load_connects if window.holds(each[0])]:
+            if readings := _during(window, self._report.load_connects):
                 length_ns += readings[-1][0] - readings[0][0]
                 connects += readings[-1][1] - readings[0][1]
         return length_ns > 0 and connects / length_ns >= ALL_NEW * tally.total / tally.period.length_ns
@@ -148,6 +154,14 @@ def connection_tables(figures: Sequence[ConnectionFigures], *, has_faults: bool)
         for each in figures
     )
     return (TableRecord("New connections by period", heads, rows),) if rows else ()
+
+
+def _during(window: Window, timed: Sequence[_Timed]) -> Sequence[_Timed]:
+    """`timed` are in order, and begin with their time."""
+    first, last = (
+        bisect_left(timed, ns, key=lambda each: each[0]) for ns in (window.start_ns, window.end_ns)
+    )
+    return timed[first:last]
 
 
 def _leaving(record: RunRecord, endpoints: Endpoints) -> Iterator[Window]:

@@ -21,7 +21,12 @@ from faultlab_operator.systems.damage import onsets
 
 UNSEEN_NS: Final = 3 * NS_PER_S
 """How much of a period may go unrecorded. The last reading always comes a little before its end."""
+AFTERMATH_NS: Final = 10 * NS_PER_S
+"""A paused container gets the kubelet's SIGTERM only at the heal, and ends some time later."""
 MOST_NAMED: Final = 3
+_STOPPED: Final = (0, 137, 143)
+"""The exit codes of a container that was told to end."""
+_OUT_OF_MEMORY: Final = "OOMKilled"
 _UNHEALTHY: Final = "the bound was not met before the fault either"
 
 
@@ -93,8 +98,10 @@ def _was_kept_down(restart: Restart, time_ns: int, record: RunRecord) -> bool:
             continue
         is_target = restart.pod in (fault.pods or ())
         is_same = fault.containers.get(restart.pod, restart.container) == restart.container
-        window = Window(history_ns(record, fault.onset), history_ns(record, fault.healed_at))
-        if is_target and is_same and window.holds(time_ns):
+        end_ns = history_ns(record, fault.healed_at)
+        if restart.exit_code in _STOPPED and restart.reason != _OUT_OF_MEMORY:
+            end_ns += AFTERMATH_NS
+        if is_target and is_same and history_ns(record, fault.onset) <= time_ns < end_ns:
             return True
     return False
 
@@ -107,7 +114,7 @@ def _describe(restarts: Sequence[Restart]) -> str:
     for (pod, container), _ in counts.most_common(MOST_NAMED):
         last = latest[pod, container]
         how = "" if last.exit_code is None else f" (exit code {last.exit_code})"
-        named.append(f"{container} of {pod}{' (out of memory)' if last.reason == 'OOMKilled' else how}")
+        named.append(f"{container} of {pod}{' (out of memory)' if last.reason == _OUT_OF_MEMORY else how}")
     if len(counts) > MOST_NAMED:
         named.append(f"{len(counts) - MOST_NAMED:,} more")
     return f": {names(named)}" if named else ""

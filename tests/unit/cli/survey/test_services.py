@@ -10,6 +10,7 @@ from faultlab_cli.cluster.kube import ApiError, Kube
 from faultlab_cli.errors import CliError
 from faultlab_cli.survey.inventory import read_inventory
 from faultlab_cli.survey.proposals import plan_for
+from faultlab_operator.judge.steady.catalog import OF_PODS
 
 from tests.unit.cli.survey.objects import (
     Object,
@@ -152,7 +153,10 @@ def test_a_graph_of_services_gets_one_experiment_for_each_question() -> None:
         *("slow-booking-db", "slow-stock", "starve-site", "cut-reviews", "cut-tickets"),
         *("restart-site", "kill-site", "kill-stock", "kill-sessions", "kill-stock-db"),
     ]
-    bounds = {name: [each["atMost"] for each in spec["expect"]] for name, spec in found.items()}
+    bounds = {
+        name: [each.get("atMost") for each in spec["expect"] if each["check"] not in OF_PODS]
+        for name, spec in found.items()
+    }
     assert bounds["cut-reviews"] == ["0.05", "1s", "10s"]
     assert bounds["cut-tickets"] == ["0.5", "10s"]
     assert bounds["kill-stock"] == ["30s"]
@@ -171,6 +175,41 @@ def test_every_kind_of_proposal_passes_the_rules_of_its_resources() -> None:
         "slow-db starve-web cut-zone restart-web evict-web kill-web kill-db",
         "kill-db",
     ]
+
+
+def bounds_on_pods(spec: Object) -> tuple[str | None, ...]:
+    """The fewest ready endpoints, the most restarts, and how often users reconnect."""
+    bounds = {each["check"]: each.get("atLeast") or each.get("atMost") for each in spec["expect"]}
+    return bounds.get("readyEndpoints"), bounds.get("restarts"), spec["load"].get("reconnectEvery")
+
+
+def test_the_bounds_on_endpoints_and_restarts_allow_for_the_faults_own_targets() -> None:
+    web = app("web", replicas=3, A_ADDR="cache:6379", B_ADDR="db:5432", C_ADDR="ads:8080")
+    objects = (*web, *app("cache", 6379), *app("db", 5432), *app("ads", replicas=2))
+    assert {name: bounds_on_pods(spec) for name, spec in proposed(*objects).items()} == {
+        "slow-db": ("3", "0", "2s"),
+        "starve-web": ("2", "1", "2s"),
+        "cut-cache": ("3", "0", "2s"),
+        "cut-ads": ("3", "2", "2s"),
+        "cut-zone": ("2", "1", "2s"),
+        "restart-web": ("1", "0", None),
+        "evict-web": (None, "0", None),
+        "kill-web": ("2", "0", None),
+        "kill-db": (None, "0", "2s"),
+    }
+    assert "at most 5 % errors, at least 2 ready endpoints, no restart, back to normal" in said(*objects)
+
+
+@pytest.mark.parametrize(("replicas", "least"), [(1, None), (2, "1"), (40, "35")])
+def test_a_kill_may_take_one_endpoint_and_among_many_a_tenth_more(replicas: int, least: str | None) -> None:
+    assert bounds_on_pods(proposed(*app("web", replicas=replicas))["kill-web"])[0] == least
+
+
+def test_a_service_that_leads_to_the_primary_alone_has_one_endpoint() -> None:
+    roles = enumerate(("primary", "replica", "replica"))
+    pods = [pod(f"web-{number}", f"app=web role={role}", "Rollout/web", WEB) for number, role in roles]
+    found = proposed(*pods, service("web", "app=web role=primary", 8080), *app("cache", 6379))
+    assert [bounds_on_pods(found[name])[0] for name in ("cut-cache", "kill-web")] == ["1", None]
 
 
 def test_the_bounds_allow_for_a_slow_readiness_probe() -> None:

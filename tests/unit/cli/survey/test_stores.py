@@ -326,7 +326,10 @@ def test_behind_a_service_an_operators_primary_is_killed_although_no_label_is_sh
     assert members(found["kill-db"], *objects) == "web db-1 db-2 db-3 pool"
     assert fault_of(found["kill-db"])["target"]["labels"]["cnpg.io/instanceRole"] == "primary"
     assert "cnpg.io/instanceRole" not in fault_of(found["slow-db"])["of"]["labels"]
-    assert found["kill-db"]["expect"] == [{"check": "recovered", "atMost": "30s"}]
+    assert found["kill-db"]["expect"] == [
+        {"check": "restarts", "atMost": "0"},
+        {"check": "recovered", "atMost": "30s"},
+    ]
     assert "kill-pool" in found
     assert "Left out: Job backup runs to completion" in said(*objects)
 

@@ -109,6 +109,14 @@ def test_new_connections_are_held_to_the_bounds_that_the_load_kept(tmp_path, exp
     assert outcome(run_of(expect, probe, **spec), tmp_path) == expected
 
 
+def test_a_mild_fault_does_not_make_up_for_one_that_keeps_new_users_out(tmp_path):
+    run = run_of('{check: errorRate, during: fault, atMost: "0.2"}', failing(18, 19))
+    first = replace(run.record.faults[0], healed_at=at(16 * S), heal_verified_at=at(16 * S))
+    second = replace(run.record.faults[0], name="shop-fault-2", injected_at=at(17 * S), onsets={})
+    run.change(faults=(first, second))
+    assert outcome(run, tmp_path) == DOUBTED
+
+
 def test_an_expected_anomaly_is_not_missed_because_of_old_connections(tmp_path):
     run = run_of('{anomaly: errorRateTooHigh, during: fault, atMost: "0.05"}', failing(12, 20))
     assert outcome(run, tmp_path) == DOUBTED
@@ -188,7 +196,9 @@ def test_ready_endpoints_are_bounded_at_every_moment(tmp_path, period, changes, 
         ('atMost: "0", during: fault', 0, [(25, "db-0")], "pass", "no container restarted during the fault"),
         ('atMost: "0"', 0, [(5, "db-0")], "unknown", "not met before the fault either"),
         ('atMost: "0"', 0, [(15, "web-0")], "pass", "no container"),
-        ('atMost: "0"', 0, [(25, "web-0")], "fail", "app of web-0"),
+        ('atMost: "0"', 0, [(25, "web-0")], "pass", "no container"),
+        ('atMost: "0"', 0, [(25, "web-0", 1)], "fail", "app of web-0 (exit code 1)"),
+        ('atMost: "0"', 0, [(25, "web-0", 137, "OOMKilled")], "fail", "app of web-0 (out of memory)"),
         ('atMost: "0"', 15, [], "unknown", "not recorded for the first"),
         ('atMost: "0"', None, [], "unknown", "not recorded"),
     ],
@@ -196,8 +206,8 @@ def test_ready_endpoints_are_bounded_at_every_moment(tmp_path, period, changes, 
 def test_restarts_count_unless_a_kill_held_the_container(tmp_path, bound, since_s, restarts, result, says):
     run = killing(run_of(f"{{check: restarts, {bound}}}"))
     if since_s is not None:
-        made = tuple(Restart(START + second * S, pod, "app", 137) for second, pod in restarts)
-        run.change(restarts=RestartsRecord(START + since_s * S, made))
+        made = (Restart(START + second * S, pod, "app", *how or [137]) for second, pod, *how in restarts)
+        run.change(restarts=RestartsRecord(START + since_s * S, tuple(made)))
     check = recounted(run, tmp_path).checks[0]
     assert check.result == result
     assert says in check.message

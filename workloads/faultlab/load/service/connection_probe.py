@@ -1,5 +1,6 @@
 """Starts and stops the probe of new connections, and sums up its output for the history."""
 
+import logging
 import os
 import subprocess
 import sys
@@ -18,6 +19,8 @@ from faultlab.history.events import Event, encode_event
 from faultlab.history.operations import NEMESIS
 from faultlab.load.service import probe_process
 
+log = logging.getLogger("faultlab.load")
+
 STOP_TIMEOUT_S: Final = 2
 LONGEST_GAP_NS: Final = round(2 * probe_process.INTERVAL_S * 1e9)
 """Attempts that are further apart are not joined: the probe was held up between them."""
@@ -33,8 +36,14 @@ class ConnectionProbe:
         self._process: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
-        if not self._is_wanted:
-            return
+        """Without the probe the load still runs, and the judge goes by the Service's endpoints."""
+        try:
+            if self._is_wanted:
+                self._start()
+        except OSError as error:
+            log.warning("the probe of new connections cannot start: %s", error)
+
+    def _start(self) -> None:
         # -P and PYTHONPATH: the Locust file's own modules must not take the place of the standard library's.
         command = [sys.executable, "-P", "-m", probe_process.__name__]
         self._output.parent.mkdir(parents=True, exist_ok=True)

@@ -80,6 +80,17 @@ def test_the_probe_goes_on_while_the_load_is_blocked_and_makes_no_request(tmp_pa
     assert report.load_connects
 
 
+@pytest.mark.soak
+def test_a_load_with_several_workers_has_one_probe_and_all_reconnect(tmp_path: Path, unused_tcp_port):
+    with serving() as service:
+        ports, settings = source_ports(service), {"workers": 2, "heldBack": True, "reconnectEveryMs": 30}
+        with running(_config(tmp_path, service.server_port, None, **settings), unused_tcp_port) as base:
+            wait_until(base, lambda _: len(ports) >= 200 and len(set(ports) & set(PROBE_PORTS)) >= 3)
+            _requests(base)
+            [report] = reports_of(base)
+    assert sum(each.count for each in report.attempts) >= len([each for each in ports if each in PROBE_PORTS])
+
+
 @pytest.mark.slow
 def test_by_default_users_keep_their_connections_and_the_probe_can_be_off(tmp_path: Path, unused_tcp_port):
     with serving() as service:
