@@ -16,6 +16,8 @@ class EndpointsChange(msgspec.Struct, frozen=True, rename="camel", omit_defaults
     """Terminating pods that still serve. kube-proxy falls back on them when none is ready."""
     left: tuple[str, ...] = ()
     """The pods that were ready until now."""
+    joined: tuple[str, ...] = ()
+    """The pods that are ready from now on."""
 
 
 class EndpointsRecord(msgspec.Struct, frozen=True, rename="camel"):

@@ -25,12 +25,15 @@ class Endpoints:
         self.service = record.endpoints.service if record.endpoints else ""
         self.levels: list[Level] = []
         """In order. Where there is a gap, the endpoints are not known."""
+        self.pods: set[str] = set()
+        """All that were ready endpoints at some time."""
         self.departures: list[tuple[str, int]] = []
         """Each pod that stopped being a ready endpoint, and when."""
         if record.endpoints is not None and record.load_started_at is not None:
             zero_ns = wall_ns(record.load_started_at)
             for change, following in pairwise(record.endpoints.changes):
                 window = Window(change.time_ns - zero_ns, following.time_ns - zero_ns)
+                self.pods.update(change.joined)
                 self.departures += [(pod, window.start_ns) for pod in change.left]
                 if change.ready is not None:
                     self.levels.append(Level(window, change.ready, change.draining))

@@ -168,7 +168,8 @@ def _leaving(record: RunRecord, endpoints: Endpoints) -> Iterator[Window]:
     """Yields the times in which the Service may have led to a pod that a fault had killed or removed."""
     for pods, until_ns in _killed(record):
         # A container that is restarted at once may never leave the Service.
-        yield from (Window(killed_ns, killed_ns + PROXY_LAG_NS) for killed_ns in set(pods.values()))
+        kills_ns = {ns for pod, ns in pods.items() if pod in endpoints.pods or not endpoints.levels}
+        yield from (Window(killed_ns, killed_ns + PROXY_LAG_NS) for killed_ns in kills_ns)
         for pod, left_ns in endpoints.departures:
             if pod in pods and pods[pod] - PROXY_LAG_NS <= left_ns <= until_ns:
                 yield Window(max(min(pods[pod], left_ns), left_ns - NOTICE_NS), left_ns + PROXY_LAG_NS)

@@ -37,8 +37,8 @@ class EndpointsLog:
         ready, draining = _endpoints_in(slices)
         last = self._changes[-1] if self._changes else None
         if last is None or (last.ready, last.draining, self._ready) != (len(ready), len(draining), ready):
-            left = tuple(sorted(self._ready - ready))
-            self._changes.append(EndpointsChange(time_ns, len(ready), len(draining), left))
+            left, joined = tuple(sorted(self._ready - ready)), tuple(sorted(ready - self._ready))
+            self._changes.append(EndpointsChange(time_ns, len(ready), len(draining), left, joined))
         self._ready, self._read_ns = ready, time_ns
 
     def record(self) -> EndpointsRecord:

@@ -22,6 +22,7 @@ FEW_ERRORS = '{check: errorRate, during: fault, atMost: "0.05"}'
 NO_ERRORS = '{check: errorRate, during: fault, atMost: "0"}'
 AS_AVAILABLE = '{check: availability, during: fault, relativeTo: before, atLeast: "0.9"}'
 RECOVERS = "{check: recovered, atMost: 4s}"
+WEB = ("web-0", "web-1", "web-2")
 DOUBTED, PASSED = ("Inconclusive", ("newUsersRefused",)), ("Pass", ())
 
 Probe = Callable[[int], tuple[Outcome, int]]
@@ -49,7 +50,7 @@ def run_of(expect: str, probe: Probe | None = None, *, load_connects_per_s: int 
 
 
 def with_endpoints(run: Sample, *changes: tuple, error: str = "") -> Sample:
-    """A change is its second, the ready endpoints, and optionally the draining ones and those that left."""
+    """A change has the fields of an `EndpointsChange`, with its time in seconds."""
     made = (EndpointsChange(START + round(second * S), *rest) for second, *rest in (*changes, (30, None)))
     run.change(endpoints=EndpointsRecord("web", tuple(made), error))
     return run
@@ -131,13 +132,18 @@ def test_an_expected_anomaly_is_not_missed_because_of_old_connections(tmp_path):
         (20, [(11, 2, 0, ("web-0",))], DOUBTED),
         (19, [(18.5, 2, 0, ("web-0",))], DOUBTED),
         (15, [(13.5, 2, 0, ("web-1",))], DOUBTED),
-        (12, [(10.5, 0, 0, ("web-0", "web-1", "web-2")), (12, 2)], DOUBTED),
+        (12, [(10.5, 0, 0, WEB), (12, 2)], DOUBTED),
     ],
     ids=["leaves", "restarts-at-once", "stays", "goes-on", "leaves-late", "another-leaves", "none-is-left"],
 )
 def test_only_the_moment_before_a_killed_pod_leaves_is_excused(tmp_path, refused_until_s, changes, expected):
     run = killing(run_of(NO_ERRORS, failing(10, refused_until_s, every=3)))
-    assert outcome(with_endpoints(run, (0, 3), *changes), tmp_path) == expected
+    assert outcome(with_endpoints(run, (0, 3, 0, (), WEB), *changes), tmp_path) == expected
+
+
+def test_the_kill_of_a_pod_that_is_not_behind_the_service_excuses_nothing(tmp_path):
+    run = killing(run_of(NO_ERRORS, failing(10, 11.5)))
+    assert outcome(with_endpoints(run, (0, 2, 0, (), WEB[1:])), tmp_path) == DOUBTED
 
 
 @pytest.mark.parametrize(("refused_until_s", "expected"), [(16.5, PASSED), (19, DOUBTED)])

@@ -21,7 +21,10 @@ def slice_of(**pods):
 def test_a_pod_counts_once_however_many_slices_list_it():
     log, both = EndpointsLog("web"), slice_of(a={"ready": True}, b={}, c={"ready": False}, d=DRAINING)
     log.add(S, [both, both, slice_of(), {"endpoints": [{"addresses": ["192.0.2.1"]}]}])
-    assert log.record().changes == (EndpointsChange(S, 3, 1), EndpointsChange(S, None))
+    assert log.record().changes == (
+        EndpointsChange(S, 3, 1, (), ("192.0.2.1", "a", "b")),
+        EndpointsChange(S, None),
+    )
 
 
 def test_only_changes_are_kept_and_a_gap_between_readings_is_unknown():
@@ -29,8 +32,8 @@ def test_only_changes_are_kept_and_a_gap_between_readings_is_unknown():
     for second, pods in ((1, "ab"), (2, "ab"), (3, "bc"), (4, "bc"), (10, "bc"), (11, "bc")):
         log.add(second * S, [slice_of(**{name: {} for name in pods})])
     assert log.record().changes == (
-        EndpointsChange(S, 2),
-        EndpointsChange(3 * S, 2, left=("a",)),
+        EndpointsChange(S, 2, joined=("a", "b")),
+        EndpointsChange(3 * S, 2, left=("a",), joined=("c",)),
         EndpointsChange(4 * S, None),
         EndpointsChange(10 * S, 2),
         EndpointsChange(11 * S, None),

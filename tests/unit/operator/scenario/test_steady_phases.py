@@ -111,6 +111,11 @@ def test_an_abort_condition_that_is_met_from_the_start_prevents_the_fault() -> N
         ('expect: [{check: availability, during: fault, atLeast: "99"}]', False, "between 0 and 1"),
         ('expect: [{check: voters, during: after, atLeast: "3"}]', False, "measured during warmUp"),
         ("expect: [{check: p99, during: after, atMost: 1s}]", False, ""),
+        ('expect: [{check: readyEndpoints, during: fault, atLeast: "2"}]', True, ""),
+        ('expect: [{check: readyEndpoints, atLeast: "2"}]', False, "and this is a store"),
+        ('expect: [{check: restarts, during: after, atMost: "0"}]', False, ""),
+        ('{expect: [{check: restarts, during: fault, atMost: "0"}], timeline: []}', True, "has no fault"),
+        ("load: {system: {kind: RaftCluster, name: demo}, reconnectEvery: 1s}", False, "users of a service"),
     ],
 )
 def test_what_a_run_could_not_answer_is_refused(changes: str, of_requests: bool, error: str) -> None:
