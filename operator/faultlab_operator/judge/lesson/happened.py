@@ -83,7 +83,7 @@ def _sentence(opening: str, clauses: Iterable[str]) -> str:
     distinct = list(dict.fromkeys(clauses))
     if not distinct:
         return ""
-    is_plain = not any(", " in clause or " and " in clause for clause in distinct)
+    is_plain = not any(joint in clause for clause in distinct for joint in (", ", "; ", " and "))
     return f"{opening}: {names(distinct) if is_plain else '; '.join(distinct)}."
 
 

@@ -412,6 +412,14 @@
       expect: [{anomaly: staleRead}]
       alternatives: [{title: A, prevents: [staleRead]}]
   says: [either set, one of the two]
+- name: a scenario whose audits may wait for days
+  resource:
+    kind: Scenario
+    metadata: {name: bad}
+    spec:
+      load: {system: {kind: ExistingSystem, name: shop}}
+      auditTimeout: 48h
+  says: [auditTimeout must be at least 1s and at most 1h]
 - name: an alternative that promises nothing
   resource:
     kind: Scenario
