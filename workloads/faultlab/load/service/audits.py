@@ -10,8 +10,6 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final, Literal
 
-import gevent
-
 from faultlab.contract.audits import TIMEOUT_VARIABLE, Audit, Outcome
 from faultlab.load.service.assertions import failed_assertion
 from faultlab.load.service.errors import LONGEST, locate, message_of
@@ -62,7 +60,7 @@ class Auditor:
             self._log.exit_with(wish.code)
             if wish.code:
                 call.crash = call.crash or "SystemExit"
-        except (Exception, gevent.Timeout) as error:
+        except BaseException as error:  # gevent.Timeout and what `pytest.fail` raises are no Exception.
             self.take(error)
             log.exception("a listener of the load's end raised an exception")
         self._end(is_finished=True)

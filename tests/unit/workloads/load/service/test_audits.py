@@ -99,6 +99,13 @@ EVERY_KIND = """
     def crashes(**_):
         assert {}["total"]
 
+    class Cancelled(BaseException):
+        pass
+
+    @listener
+    def is_no_audit_and_raises(**_):
+        raise Cancelled
+
     @listener
     def takes_an_error_for_a_loss(environment, **_):
         lost = [path for path in ("/broken", "/") if not requests.get(environment.host + path).ok]
@@ -245,7 +252,12 @@ def test_only_a_failed_assertion_on_what_the_service_answered_is_a_failure(
         "when_quit": ("failed", "quit"),
     }
     raised = [(each.type, each.message) for each in report.exceptions]
-    assert raised == [("AssertionError", "users still run"), ("AssertionError", ""), ("KeyError", "'total'")]
+    assert raised == [
+        ("AssertionError", "users still run"),
+        ("AssertionError", ""),
+        ("KeyError", "'total'"),
+        ("Cancelled", ""),
+    ]
     assert (report.exit_code, report.unfinished) == (0, False)
     assert "marker-token" not in (tmp_path / "load.log").read_text()
 
