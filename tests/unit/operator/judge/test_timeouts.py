@@ -90,12 +90,12 @@ def test_following_the_advice_lets_a_long_poll_pass(
     assert verdict.verdict == "Pass", verdict.reasons
 
 
-def test_users_who_poll_between_other_requests_are_not_idle_at_the_end(tmp_path: Path) -> None:
+def test_users_whose_poll_is_open_at_the_end_are_not_idle(tmp_path: Path) -> None:
     def service(time: int, asked: str) -> Answer:
-        return Answer(6 * S) if asked == "GET /cart" and time > 24 * S else OK
+        return Answer(8 * S) if asked == POLL and time > 23 * S else OK
 
-    verdict = verdict_of(tmp_path, service, "{check: recovered, atMost: 1s}", **timeouts("9s", "/cart"))
-    assert "sent nothing" not in verdict.checks[0].message
+    verdict = polled(tmp_path, service, "{check: recovered, atMost: 1s}", 3, users=24, **timeouts("9s"))
+    assert verdict.checks[0].result == "pass", verdict.checks[0].message
 
 
 @pytest.mark.parametrize(
@@ -103,7 +103,7 @@ def test_users_who_poll_between_other_requests_are_not_idle_at_the_end(tmp_path:
     [
         ("GET /", BEGINS, HEALED - 3 * S, Answer(3 * S), "fail pass"),
         (POLL, BEGINS, BEGINS + 4 * S, Answer(10 * S), "fail pass"),
-        ("GET /", HEALED, ENDS, Answer(600 * MS), "pass fail"),
+        ("GET /", HEALED, ENDS, Answer(150 * MS), "pass fail"),
     ],
     ids=["others keep their timeout", "a poll can be late too", "polls hide no slow recovery"],
 )
