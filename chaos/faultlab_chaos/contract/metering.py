@@ -26,9 +26,6 @@ class ReadMeters(msgspec.Struct, frozen=True, rename="camel"):
     reader: Annotated[str, Meta(min_length=1, max_length=128)]
     """Each reader has meters of its own."""
     pods: Annotated[tuple[PodRef, ...], Meta(max_length=1024)]
-    probe_ports: tuple[int, int] = (0, 0)
-    """TCP connections from these ports (the first, and the one after the last) are left out, as the agents'
-    own probes are."""
 
 
 class Count(msgspec.Struct, frozen=True, array_like=True):

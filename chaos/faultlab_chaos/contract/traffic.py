@@ -32,6 +32,8 @@ TEST_QUERY_TYPE: Final = 65_350
 PROBE_PORTS: Final = range(65_100, 65_400)
 """The source ports of TCP probes, above those that Linux gives to clients. Faults act on such a connection as
 on any other, but do not count its packets."""
+LOAD_PROBE_PORTS: Final = range(61_000, 62_000)
+"""Likewise for the probes of a load; see `faultlab.contract.probe_ports`, which the agent cannot import."""
 
 MIN_DATAGRAM_BYTES: Final = 64
 MAX_DATAGRAM_BYTES: Final = 1200
@@ -39,6 +41,10 @@ MAX_WAIT_MS: Final = 12_000
 
 _Wait: TypeAlias = Annotated[int, Meta(ge=0, le=MAX_WAIT_MS)]
 _Marking: TypeAlias = Annotated[bytes, Meta(max_length=MARKING_BYTES)]
+
+
+def is_probe_port(port: int) -> bool:
+    return port in PROBE_PORTS or port in LOAD_PROBE_PORTS
 
 
 def tag_of(injection_id: str) -> bytes:

@@ -58,10 +58,9 @@ class _Connection:
 
 
 class MessageCounter:
-    """For one pod. TCP connections from `probe_ports` are left out."""
+    """For one pod. The TCP connections of the lab's probes are left out."""
 
-    def __init__(self, probe_ports: range) -> None:
-        self._probe_ports = probe_ports
+    def __init__(self) -> None:
         self._connections: dict[tuple[bytes, int, int], _Connection] = {}
         self._flows: defaultdict[FlowKey, FlowCounts] = defaultdict(FlowCounts)
 
@@ -97,11 +96,8 @@ class MessageCounter:
             return  # A lookup only accompanies other traffic.
         if protocol == socket.IPPROTO_UDP:
             self._note(_flow_of(address, own, other), packet.sent, max(packet.length - start - 8, 1))
-        elif not (self._is_probe(own) or self._is_probe(other)):
+        elif not (traffic.is_probe_port(own) or traffic.is_probe_port(other)):
             self._add_segment(packet, start, (address, own, other))
-
-    def _is_probe(self, port: int) -> bool:
-        return port in self._probe_ports or port in traffic.PROBE_PORTS
 
     def _add_segment(self, packet: Packet, start: int, ends: tuple[bytes, int, int]) -> None:
         sequence, header_words, flags = _TCP.unpack_from(packet.head, start)

@@ -54,7 +54,7 @@ class Meters:
             for key, pod in wanted.items():
                 if key not in reader.meters and time.monotonic() < deadline_s:
                     try:
-                        reader.meters[key] = self._start(pod, range(*request.probe_ports))
+                        reader.meters[key] = self._start(pod)
                         readings[pod.name] = MeterReading(is_first=True)
                     except (ChaosError, OSError) as error:
                         readings[pod.name] = MeterReading(problem=str(error))
@@ -68,14 +68,14 @@ class Meters:
                     for meter in self._readers.pop(name).meters.values():
                         _close(meter)
 
-    def _start(self, pod: PodRef, probe_ports: range) -> _Meter:
+    def _start(self, pod: PodRef) -> _Meter:
         if sum(len(reader.meters) for reader in self._readers.values()) >= MAX_METERS:
             raise ChaosError(f"the agent already measures {MAX_METERS} pods")
         container = self._finder.find([pod])[pod]
         if isinstance(container, ChaosError):
             raise container
         with self._finder.open(container) as namespace:
-            return _Meter(namespace.run(Tap), MessageCounter(probe_ports))
+            return _Meter(namespace.run(Tap), MessageCounter())
 
 
 def _close(meter: _Meter) -> None:

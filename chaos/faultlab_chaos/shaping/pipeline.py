@@ -103,7 +103,7 @@ def _belongs_to_a_probe(packet: bytes, layout: packets.Layout) -> bool:
     """A segment of a probe's connection, or the ICMP error about a datagram that came after its receiver."""
     if layout.protocol == packets.TCP:
         source, target = packets.ports_of(packet, layout)
-        return source in traffic.PROBE_PORTS or target in traffic.PROBE_PORTS
+        return traffic.is_probe_port(source) or traffic.is_probe_port(target)
     return not layout.protocol and (traffic.TEST in packet or traffic.BYPASS in packet)
 
 

@@ -12,7 +12,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from faultlab.contract.probe_ports import PROBE_PORTS
 from faultlab_chaos.contract.metering import MeterReading, MeterReadings, ReadMeters
 from faultlab_chaos.contract.wire import AGENT_PORT, PodRef
 from faultlab_operator.core.cache import Object
@@ -82,7 +81,7 @@ class TrafficSampler:
 
     async def _read(self, node: str, pods: list[PodRef]) -> dict[str, MeterReading]:
         assert self._agents is not None
-        request = ReadMeters(self._reader, tuple(pods), (PROBE_PORTS.start, PROBE_PORTS.stop))
+        request = ReadMeters(self._reader, tuple(pods))
         try:
             answer = await self._agents.post(node, "/v1/meter", request, MeterReadings, TIMEOUT_MS)
             own = _own_address(self._agents.address(node))

@@ -10,6 +10,7 @@ import aiohttp
 import pytest
 import pytest_asyncio
 
+from faultlab.contract.probe_ports import PROBE_PORTS
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.metering import CONNECT, SCRAPE, MeterReadings, ReadMeters
 from faultlab_chaos.contract.wire import PodRef
@@ -19,7 +20,7 @@ from faultlab_chaos.metering.tap import FRAMES
 from tests.unit.chaos.network_lab import NetworkLab
 from tests.unit.chaos.pod_lab import Node, until
 
-PORT, PROBE_PORT = 8080, 61_000
+PORT = 8080
 
 
 @pytest.fixture(scope="module")
@@ -39,7 +40,7 @@ class Meter:
         self.lab, (self.pod, self.other) = NetworkLab(node), node.pods
 
     async def read(self, *pods):
-        request = ReadMeters("test", pods, (PROBE_PORT, PROBE_PORT + 1))
+        request = ReadMeters("test", pods)
         return (await self.lab.post("node", "/v1/meter", request, MeterReadings)).pods
 
     async def counts(self):
@@ -102,7 +103,7 @@ async def test_messages_are_counted_by_peer_direction_and_size_in_both_families(
 
 async def test_probes_lookups_and_loopback_are_left_out_and_the_node_is_marked(meter: Meter) -> None:
     address, other = meter.pod.address, meter.other
-    for source_port in (PROBE_PORT, traffic.PROBE_PORTS[0]):
+    for source_port in (PROBE_PORTS[0], PROBE_PORTS[-1], traffic.PROBE_PORTS[0]):
         with meter.connection(address, other.inside, source_port) as (client, server):
             say(server, client, b"220 welcome")
     with meter.connection(address, meter.pod.inside) as (client, server):

@@ -20,7 +20,7 @@ def sizes(counter, packets, now_s=100):
 
 
 def test_segments_sent_in_one_go_are_one_message_also_across_readings():
-    counter = MessageCounter(range(0))
+    counter = MessageCounter()
     assert sizes(counter, [segment(1, 0, 100)], now_s=1.01) == {}
     assert sizes(counter, [segment(1.04, 100, 20), segment(2, 120, 5)]) == {120: 1, 5: 1}
 
@@ -28,22 +28,22 @@ def test_segments_sent_in_one_go_are_one_message_also_across_readings():
 def test_retransmissions_are_not_counted_also_where_sequence_numbers_wrap():
     last = 2**32 - 4
     packets = [segment(1, last, 6), segment(2, last, 6), segment(3, 2, 6), segment(4, last, 12)]
-    assert sizes(MessageCounter(range(0)), packets) == {6: 2}
+    assert sizes(MessageCounter(), packets) == {6: 2}
 
 
 def test_many_sizes_and_connections_lose_no_message():
     count = 2 * MAX_CONNECTIONS
-    found = sizes(MessageCounter(range(0)), [segment(1, 0, 1 + n, 33_000 + n) for n in range(count)])
+    found = sizes(MessageCounter(), [segment(1, 0, 1 + n, 33_000 + n) for n in range(count)])
     assert (len(found), found[OTHER_SIZE]) == (MAX_SIZES + 1, count - MAX_SIZES)
 
 
 def test_a_flow_knows_how_many_connections_carried_it():
     packets = [segment(second, 6 * second, 6, port) for second in (1, 2) for port in (40_000, 40_001, 40_002)]
-    (flow,) = MessageCounter(range(0)).count(packets, 100).values()
+    (flow,) = MessageCounter().count(packets, 100).values()
     assert (flow.sizes.total(), len(flow.connections)) == (6, 3)
 
 
 def test_a_packet_that_was_cut_short_is_skipped():
     whole = segment(1, 0, 9)
     cut = [whole._replace(head=whole.head[:length]) for length in range(34)]
-    assert sizes(MessageCounter(range(0)), [*cut, whole]) == {9: 1}
+    assert sizes(MessageCounter(), [*cut, whole]) == {9: 1}

@@ -7,6 +7,7 @@ import struct
 
 import pytest
 
+from faultlab.contract import probe_ports
 from faultlab_chaos.contract import effects
 from faultlab_chaos.contract.traffic import PROBE_PORTS, TEST, Train
 from faultlab_chaos.contract.wire import Counter, PodRef
@@ -132,6 +133,8 @@ def segment(source_port: int, target_port: int) -> bytes:
         (segment(40_000, 80), 1),
         (segment(PROBE_PORTS[0], 80), 0),
         (segment(80, PROBE_PORTS[-1]), 0),
+        (segment(probe_ports.PROBE_PORTS[0], 80), 0),
+        (segment(80, probe_ports.PROBE_PORTS[-1]), 0),
         (struct.pack("!BxH5xB2x4B40x", 0x45, 56 + len(TEST), 1, 10, 0, 0, 1) + TEST, 0),
     ],
     ids=["a client's", "a probe's handshake", "its reply", "ICMP about a late probe"],
