@@ -119,7 +119,7 @@ def journal(weakness: str) -> list[Document]:
     return [source, *workload("cache", 6379, [main], kind="StatefulSet", volumes=volumes)]
 
 
-def feed(role: str, weakness: str) -> list[Document]:
+def feed(role: str, weakness: str, **settings: Any) -> list[Document]:
     """A service of `feeds.py` as `web`. The lab's own image has gRPC."""
     main = container(
         "app", IMAGE if role == "grpc" else PYTHON,
@@ -127,7 +127,7 @@ def feed(role: str, weakness: str) -> list[Document]:
         env=[{"name": "ROLE", "value": role}, {"name": "WEAKNESS", "value": weakness}],
         readinessProbe={"tcpSocket": {"port": 8080}, "periodSeconds": 1},
     )  # fmt: skip
-    return workload("web", 8080, [main])
+    return workload("web", 8080, [main], **settings)
 
 
 def fault(kind: str, at: str = "1s", duration: str = "6s", **spec: Any) -> Document:

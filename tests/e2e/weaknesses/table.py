@@ -35,6 +35,7 @@ POWER_FAILURE = (
 )
 PROXY = (idler("proxy", PYTHON, 15001),)
 LOG_SHIPPER = [idler("logs", PYTHON, 2020, restartPolicy="Always")]
+ONE_POD_IDLE = r"met no work: web-\d carried no traffic.* went to web-\d \(100%\)"
 APPENDS = {"mix": {"read": 20, "write": 0, "append": 80}}
 DURABLE = ("--dir", "/data", "--appendonly", "yes", "--appendfsync", "always")
 
@@ -224,20 +225,26 @@ def writes_through_a_mapping(weak: bool) -> Document:
     return of_store(journal("mapped" if weak else ""), APPENDS, *POWER_FAILURE)
 
 
-def freeze_one_of_two(weak: bool, app: str) -> list[Document]:
+def one_of_two_frozen(weak: bool, systems: list[Document], locustfile: str, page: str) -> Document:
     """The weak test freezes each pod in turn, so that one fault misses the load's only connection."""
-    targets = [{"members": [f"{app}-0"]}, {"members": [f"{app}-1"]}]
-    return [
+    targets = [{"members": ["web-0"]}, {"members": ["web-1"]}] if weak else [{**WEB, "mode": "busiest"}]
+    timeline = [
         fault("ProcessFault", f"{1 + 3 * index}s", "2s", target=target, action="pause")
-        for index, target in enumerate(targets if weak else [{"labels": {"app": app}, "mode": "busiest"}])
+        for index, target in enumerate(targets)
     ]
+    return {**of_service(systems, locustfile, page, timeline[0], RECOVERS), "timeline": timeline}
 
 
-@row(r"met no work: web-\d carried no traffic.* went to web-\d \(100%\)", "Inconclusive")
+@row(ONE_POD_IDLE, "Inconclusive")
 def shared_connection(weak: bool) -> Document:
-    timeline = freeze_one_of_two(weak, "web")
-    systems = app("web", kind="StatefulSet", replicas=2)
-    return {**of_service(systems, "one_connection", "/", timeline[0], RECOVERS), "timeline": timeline}
+    return one_of_two_frozen(weak, app("web", kind="StatefulSet", replicas=2), "one_connection", "/")
+
+
+@row(ONE_POD_IDLE, "Inconclusive")
+def grpc_one_connection(weak: bool) -> Document:
+    """Each user has a channel of its own, and gRPC still puts them all on one connection."""
+    systems = feed("grpc", "", kind="StatefulSet", replicas=2)
+    return one_of_two_frozen(weak, systems, "grpc_callers", "/Shop/Home")
 
 
 @row("met no work: stock-.* carried no traffic.* Send requests that need the target", "Inconclusive")

@@ -137,7 +137,14 @@ def segment(source_port: int, target_port: int) -> bytes:
         (segment(80, probe_ports.PROBE_PORTS[-1]), 0),
         (struct.pack("!BxH5xB2x4B40x", 0x45, 56 + len(TEST), 1, 10, 0, 0, 1) + TEST, 0),
     ],
-    ids=["a client's", "a probe's handshake", "its reply", "ICMP about a late probe"],
+    ids=[
+        "a client's",
+        "a probe's handshake",
+        "its reply",
+        "a load's probe",
+        "its answer",
+        "ICMP about a late probe",
+    ],
 )
 def test_probes_are_delayed_like_traffic_but_not_counted(data: bytes, counted: int) -> None:
     slow, pipeline = fault(effects.Delay(50)), Pipeline()
