@@ -44,10 +44,11 @@ class TrafficSampler:
         self._reader = secrets.token_hex(8)
         self._task: asyncio.Task[None] | None = None
 
-    def start(self) -> None:
-        """Repeatable."""
+    def start(self) -> bool:
+        """Repeatable. Returns False in a world without agents."""
         if self._task is None and self._agents is not None:
             self._task = asyncio.create_task(self._sample_forever())
+        return self._task is not None
 
     def close(self) -> None:
         """The agents end the meters when their lease runs out."""

@@ -38,6 +38,11 @@ class Times(NamedTuple):
     """The load had ended, and all faults were healed."""
 
     @property
+    def quiet(self) -> Span | None:
+        """The time before the load is the better one, since a fault may leave a keep-alive dead."""
+        return next((span for span in (self.before, self.after) if span.length_s >= SHORTEST_S), None)
+
+    @property
     def under_load(self) -> list[Span]:
         return [span for span in (self.calm, self.loaded) if span.length_s >= SHORTEST_S]
 
@@ -56,7 +61,7 @@ def nature_of(
     if grew_with_the_load(series, times) or _began_with_the_load(series, times):
         return "work"
     if any(series.count(span) > FASTEST_PER_S * connections * span.length_s for span in times.under_load):
-        return "unclear"
+        return "pending" if times.after.length_s < SHORTEST_S else "unclear"
     # A slow worker takes its first job at once, and works off its backlog after the load at the same pace.
     if is_client and times.loaded.start_s < series.times_s[0] <= times.loaded.start_s + AT_ONCE_S:
         return "unclear"
@@ -67,11 +72,14 @@ def nature_of(
 
 
 def grew_with_the_load(series: Series, times: Times) -> bool:
-    """Whether the messages were several times as frequent under load as just before it."""
-    if times.before.length_s < SHORTEST_S:
+    """Whether the messages were several times as frequent under load as without it."""
+    if times.quiet is None:
         return False
-    at_most = (series.count(times.before) + series.largest(times.calm)) / times.before.length_s
-    return any(series.count(span) > 3 * max(at_most, 1) * span.length_s for span in times.under_load)
+    # A short quiet time can fall between two bursts.
+    gap_s = _usual_gap_s(series)
+    missed = series.largest(times.loaded) if gap_s is None or gap_s > times.quiet.length_s / 2 else 1
+    at_most = max((series.count(times.quiet) + missed) / times.quiet.length_s, 1)
+    return any(series.count(span) > 3 * at_most * span.length_s for span in times.under_load)
 
 
 def exceeds_probes(all_series: Sequence[Series], times: Times) -> bool:

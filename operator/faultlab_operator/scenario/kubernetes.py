@@ -87,6 +87,9 @@ class KubernetesWorld:
         name, load = load_name(scenario), self._see_load()
         run.note_load(name, load.status)
         run.listening.refresh(scenario)
+        # An operator that takes over later has missed some traffic, and must not call a pod idle.
+        if scenario.status.phase == "WarmUp" and (load.status is None or scenario.spec.load is None):
+            run.traffic.start()
         document = run.verdict()
         faults = observation.see_faults(scenario, cache)
         if scenario.status.phase == "WarmUp":
@@ -103,6 +106,7 @@ class KubernetesWorld:
             recovered_for=None if run.recovery.problem else run.recovery.index,
             lagging=run.recovery.problem,
             starting=any(each.state == "starting" for each in unready),
+            holds_load=run.traffic.needs_head_start,
             awaits_chatter=scenario.status.phase == "Check"
             and run.judge is None
             and run.awaits_chatter([each.record for each in faults.values()]),
@@ -121,9 +125,6 @@ class KubernetesWorld:
             if not run.programs.asked:
                 await run.programs.ask(run.listening.found)
             run.note_programs()
-        # An operator that takes over later has missed some traffic, and must not call a pod idle.
-        if scenario.status.phase == "WarmUp" and (load.status is None or scenario.spec.load is None):
-            run.traffic.start()
         if scenario.status.phase in ("WarmUp", "Fault", "Heal", "Settle"):
             run.watch_pods(scenario, faults.values())
         if scenario.status.phase in ("FinalRead", "Check"):

@@ -222,7 +222,7 @@ def _warm_up(context: _Context) -> Step:
     if status is not None and status.ended:
         return context.break_off(f"the load ended {status.ended}, before anything was broken")
     if status is None or status.phase != "running":
-        return context.wait() if load.exists else context.wait(ApplyLoad())
+        return context.wait() if load.exists or context.seen.holds_load else context.wait(ApplyLoad())
     return _warm_up_running(context, status)
 
 

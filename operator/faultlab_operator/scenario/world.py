@@ -140,6 +140,8 @@ class Observation:
     """Why the latest `CheckRecovery` did not."""
     starting: bool = False
     """After the faults, a container of the user's own pods runs and may yet become ready again."""
+    holds_load: bool = False
+    """The pods' traffic is still being measured without the load."""
     awaits_chatter: bool = False
     """The load has ended, and it is still being measured whether some thin traffic goes on without it."""
     awaited_chatter_s: float = 0.0

@@ -229,7 +229,7 @@ def one_of_two_frozen(weak: bool, systems: list[Document], locustfile: str, page
     """The weak test freezes each pod in turn, so that one fault misses the load's only connection."""
     targets = [{"members": ["web-0"]}, {"members": ["web-1"]}] if weak else [{**WEB, "mode": "busiest"}]
     timeline = [
-        fault("ProcessFault", f"{1 + 3 * index}s", "2s", target=target, action="pause")
+        fault("ProcessFault", f"{1 + 10 * index}s", "2s", target=target, action="pause")
         for index, target in enumerate(targets)
     ]
     return {**of_service(systems, locustfile, page, timeline[0], RECOVERS), "timeline": timeline}

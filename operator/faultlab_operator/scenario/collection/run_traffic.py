@@ -19,6 +19,9 @@ from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
 
+HEAD_START_S: Final = 2.0
+"""How long a service is measured before its load is created. With the second that the load's pod needs to
+start, that shows the chatter of short periods."""
 LONGEST_WAIT_S: Final = 35.0
 """How long the measurement may go on after the load: enough to see a period of 15 s twice."""
 
@@ -41,16 +44,27 @@ class RunTraffic:
         self._of_stores: set[str] = set()
         self._sampler = TrafficSampler(agents, self._grouped_pods)
         self._ranked: list[Key] = []
+        self._started_s: float | None = None
         self._waits_since_s: float | None = None
         self.waited_s = 0.0
         """The time from the first call of `needs_more_time` to the latest."""
 
     def start(self) -> None:
         """Repeatable."""
-        self._sampler.start()
+        if self._started_s is None and self._sampler.start():
+            self._started_s = self._now_s()
+            self._note_members()
         for key in self._systems.keys() - set(self._ranked):
             self._services.traffic_rankings[key] = lambda: Survey(self._sampler.traces).by_traffic()
             self._ranked.append(key)
+
+    @property
+    def needs_head_start(self) -> bool:
+        """Whether the load should wait. It need not for a store, whose members have no chatter."""
+        of_services = any(group and name not in self._of_stores for name, group in self._groups.items())
+        if self._started_s is None or not self._scenario.spec.timeline:
+            return False
+        return of_services and self._now_s() < self._started_s + HEAD_START_S
 
     def close(self) -> None:
         self._sampler.close()
@@ -60,7 +74,7 @@ class RunTraffic:
     def needs_more_time(self, faults: Sequence[FaultRecord]) -> bool:
         """To be asked once the load has ended. Returns whether the verdict may depend on whether some thin
         traffic goes on without the load."""
-        now_s = self._services.clock.now().timestamp()
+        now_s = self._now_s()
         self._waits_since_s = self._waits_since_s or now_s
         self.waited_s = now_s - self._waits_since_s
         if self.waited_s >= LONGEST_WAIT_S:
@@ -93,7 +107,10 @@ class RunTraffic:
                 entries[fault_name(self._scenario.metadata.name, index)] = entry
         return entries
 
-    def _grouped_pods(self) -> Iterator[tuple[Object, Pod]]:
+    def _now_s(self) -> float:
+        return self._services.clock.now().timestamp()
+
+    def _note_members(self) -> None:
         """All members of a store replicate to each other. In a service, only the pods of one workload do."""
         for key, manifest in self._systems.items():
             topology = SYSTEMS[key.kind].topology
@@ -105,6 +122,9 @@ class RunTraffic:
                 else:
                     self._groups[name] = key.name
                     self._of_stores.add(name)
+
+    def _grouped_pods(self) -> Iterator[tuple[Object, Pod]]:
+        self._note_members()
         for name, group in self._groups.items():
             if (pod := self._services.cache.get("Pod", self._scenario.metadata.namespace, name)) is not None:
                 yield pod_of(pod, group, is_polled=name in self._of_stores)

@@ -120,6 +120,7 @@ IDLE = {
     "a scrape behind TLS": [Talk("10.9.9.9", "db-0", 3, sizes=(200, 9000))],
 }
 BUSY = {
+    "requests beside a health check of the same size": [PING, work("web-0", "db-0", 0.05, sizes=PING.sizes)],
     "requests": [work("web-0", "db-0", 0.1)],
     "one request of the load": [work("load", "db-0", 99, phase_s=1)],
     "one request of a backend": [work("web-0", "db-0", 99, phase_s=1)],
@@ -152,7 +153,14 @@ def test_a_pod_with_any_work_is_never_called_idle(case):
 
 
 @pytest.mark.parametrize(
-    "case", ["requests", "a circuit breaker", "heartbeats between replicas", "a backlog"]
+    "case",
+    [
+        "requests",
+        "requests beside a health check of the same size",
+        "a circuit breaker",
+        "heartbeats between replicas",
+        "a backlog",
+    ],
 )
 def test_a_run_does_not_wait_for_plain_work(case):
     fault = fault_on("db-0")

@@ -1,0 +1,98 @@
+"""How a run measures its pods' traffic: when it begins and ends, and whom it takes for replicas."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from faultlab.contract.run import FaultRecord
+from faultlab_chaos.contract.metering import MeterReading, MeterReadings
+from faultlab_operator.common.times import format_time
+from faultlab_operator.core import Key
+from faultlab_operator.faults import traffic_sampler
+from faultlab_operator.metering.survey import Survey
+from faultlab_operator.scenario.collection.run_traffic import HEAD_START_S, LONGEST_WAIT_S, RunTraffic
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.world import ApplyLoad
+
+from tests.support.fake_clocks import ManualClock
+from tests.unit.operator.faults.driving import until
+from tests.unit.operator.faults.fakes import NAMESPACE, make_lab
+from tests.unit.operator.scenario.simulated_world import SimulatedWorld, spec
+
+SYSTEM = Key("ExistingSystem", NAMESPACE, "shop")
+PAUSE = {"target": {"role": "any"}, "action": "pause", "duration": "1s"}
+
+
+class Agents:
+    answered = 0
+
+    async def post(self, _node, _path, request, *_):
+        self.answered += 1
+        return MeterReadings({pod.name: MeterReading() for pod in request.pods})
+
+    def address(self, _node):
+        return "127.0.0.1"
+
+
+def traffic_of(clock, speaks="http", agents=None, **entry):
+    """Of two pods, each in a workload of its own. The timeline's first entry has two rounds."""
+    members = [{"name": f"demo-{n}", "workload": {"kind": "Deployment", "name": f"app{n}"}} for n in (0, 1)]
+    timeline = [
+        {"at": "1s", "fault": {"kind": "ProcessFault", "spec": {**PAUSE, "repeat": {"times": 2}}}, **entry},
+        {"at": "9s", "fault": {"kind": "ProcessFault", "spec": PAUSE}},
+    ]
+    metadata = {"name": "run", "namespace": NAMESPACE, "uid": "1"}
+    scenario = Scenario.parse({"metadata": metadata, "spec": spec(timeline=timeline).wire()})
+    systems = {SYSTEM: {"spec": {"speaks": speaks}, "status": {"members": members}}}
+    services = make_lab(clock).services
+    return RunTraffic(services, agents or Agents(), scenario, systems), services
+
+
+def faults(clock, count):
+    now = format_time(clock.now().replace(year=2999))
+    return [FaultRecord(f"run-fault-{n + 1}", "ProcessFault", now, now, now, now) for n in range(count)]
+
+
+@pytest.mark.parametrize(("speaks", "groups"), [("http", ["app0", "app1"]), ("redis", ["shop", "shop"])])
+async def test_only_a_service_has_workloads_and_a_head_start(monkeypatch, speaks, groups):
+    monkeypatch.setattr(traffic_sampler, "INTERVAL_S", 0.001)
+    clock, agents = ManualClock(), Agents()
+    traffic, services = traffic_of(clock, speaks, agents)
+    traffic.start()
+    assert (traffic.needs_head_start, [*services.traffic_rankings]) == (speaks == "http", [SYSTEM])
+    clock.elapsed_s += HEAD_START_S
+    await until(lambda: agents.answered > 2)
+    traffic.close()
+    await asyncio.sleep(0)
+    assert (traffic.needs_head_start, services.traffic_rankings) == (False, {})
+    records = traffic.records(faults(clock, 3))
+    assert [each.entry for each in records] == [0, 1, 0]
+    assert [pod.group for pod in records[0].pods] == groups
+
+
+def test_the_wait_for_chatter_is_bounded_and_spared_for_a_target_that_is_idle_on_purpose(monkeypatch):
+    monkeypatch.setattr(Survey, "is_pending", lambda *_: True)
+    clock = ManualClock()
+    assert not traffic_of(clock, idleTarget=True)[0].needs_more_time(faults(clock, 1))
+    traffic, _ = traffic_of(clock)
+    assert traffic.needs_more_time(faults(clock, 1))
+    clock.elapsed_s += LONGEST_WAIT_S
+    assert not traffic.needs_more_time(faults(clock, 1))
+
+
+def test_the_phases_wait_before_the_load_and_before_the_judge():
+    def in_phase_s(world, phase):
+        began = world.progress.started_at(phase)
+        return 0 if began is None else (world.now - began).total_seconds()
+
+    def bend(world):
+        holds, waited_s = in_phase_s(world, "WarmUp") < 2, min(in_phase_s(world, "Check"), 100)
+        assert not (holds and world.actions(ApplyLoad))
+        world.seen = replace(
+            world.seen, holds_load=holds, awaits_chatter=waited_s < 100, awaited_chatter_s=waited_s
+        )
+
+    world = SimulatedWorld(bend=bend).run()
+    assert in_phase_s(world, "Check") > 100
+    assert world.progress.reasons == (), "the wait must not use up the judge's time"
