@@ -4,8 +4,10 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
+from faultlab.checker.sets import unexpected_values
 from faultlab.contract.lesson import Figure
 from faultlab.history import Operation
+from faultlab.intervals import Intervals
 from faultlab.maelstrom.findings import Check, Finding
 from faultlab.maelstrom.protocol import Reply
 from faultlab.maelstrom.record import Record
@@ -100,19 +102,16 @@ class GrowingSet:
         )
 
     def _invented(self) -> Finding:
-        added: set[int] = set()
-        adds = sorted(self.adds.values(), key=lambda add: -add.start)
+        in_order = sorted([*self.adds.values(), *self.reads], key=lambda operation: operation.start)
+        unexpected = unexpected_values(in_order, self._add, lambda read: Intervals.of(read.result))
+        first, elements = next(unexpected, (None, Intervals()))
         for read in sorted(self.reads, key=lambda read: read.end or 0):
-            while adds and adds[-1].start < (read.end or 0):
-                added.add(adds.pop().value)
-            elements = set(read.result)
             at = f"{read.member}'s read at {seconds(read.start)}"
-            if not elements <= added:
-                element = min(elements - added)
+            if read is first:
                 return NOTHING_INVENTED.failed(
-                    f"{at} has {element}, although no client had added it, or the add was refused", read
+                    f"{at} has {min(elements)}, although no client had added it, or the add was refused", read
                 )
-            if len(elements) < len(read.result):
+            if len(set(read.result)) < len(read.result):
                 ordered = sorted(read.result)
                 element = next(one for one, other in pairwise(ordered) if one == other)
                 return NOTHING_INVENTED.failed(
