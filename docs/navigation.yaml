@@ -40,6 +40,7 @@
         - nemesis.md
 - How-to:
     - your-own-store.md
+    - your-own-client.md
     - your-own-service.md
     - python-service.md
     - compose.md

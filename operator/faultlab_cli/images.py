@@ -70,6 +70,29 @@ def prefetch(scenario: Mapping[str, Any], console: Console) -> None:
             with progress_bar(name, console) as progress:
                 found = resolver.resolve(name, progress)
             warn_of_substitution(found.substitution, console)
+    _install_requirements(scenario, console)
+
+
+def _install_requirements(scenario: Mapping[str, Any], console: Console) -> None:
+    """Fills the cache from which the load's node takes them. That node tries again, and the load reports."""
+    match scenario:
+        case {"spec": {"load": {"client": dict(own)} | {"locustfile": dict(own)}}} if own.get("requirements"):
+            pass
+        case _:
+            return
+    from faultlab.contract.locustfile.variables import REQUIREMENTS_VARIABLE, requirements_request
+    from faultlab_cli.lab_manifests import INSTALLER
+    from faultlab_embedded.images.requirements import install, wanted_by
+    from faultlab_operator.loads.locustfile import Locustfile
+
+    with suppress(ValidationError), resolving() as resolver:
+        code = Locustfile.model_validate(own)
+        if code.secrets or code.image:
+            return  # A Secret may name the index, and only the node can read it.
+        request = requirements_request(code.requirements or (), code.index_url, code.env or {})
+        if wanted := wanted_by(INSTALLER, {REQUIREMENTS_VARIABLE: request}):
+            with suppress(ImageError), progress_bar("requirements", console) as progress:
+                install(resolver.cache, wanted, progress)
 
 
 def build_folder(resolver: "Resolver", name: str, folder: "Folder", console: Console) -> "Built":

@@ -7,7 +7,14 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from faultlab_cli.errors import CliError
-from faultlab_cli.lab_manifests import OPERATOR, OPERATOR_PORT, SYSTEM_NAMESPACE, objects, static_pods
+from faultlab_cli.lab_manifests import (
+    INSTALLER,
+    OPERATOR,
+    OPERATOR_PORT,
+    SYSTEM_NAMESPACE,
+    objects,
+    static_pods,
+)
 from faultlab_embedded import world
 
 _HOLD_ATTEMPTS = 3
@@ -54,7 +61,7 @@ def _start_at(port: int, persist: bool) -> world.WorldInfo:
         home(),
         objects(),
         static_pods(f"http://127.0.0.1:{port}"),
-        world.default_table("faultlab/faultlab:*"),
+        world.default_table("faultlab/faultlab:*", INSTALLER),
         persist=persist,
         pages_port=port,
         ip_families=ip_families(),

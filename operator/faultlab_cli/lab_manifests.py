@@ -6,6 +6,7 @@ The embedded world itself knows nothing but Kubernetes. On a cluster, the Helm c
 # Imports inside functions are deferred to keep start-up fast.
 
 import os
+import sys
 from typing import Any
 
 from faultlab import __version__
@@ -17,6 +18,8 @@ Document = dict[str, Any]
 SYSTEM_NAMESPACE = "faultlab-system"
 DEFAULT_NAMESPACE = "faultlab"
 IMAGE = f"faultlab/faultlab:{__version__}"
+INSTALLER = (sys.executable, "-P", "-m", "faultlab.load.service.packages")
+"""Installs a load's requirements for that image, outside the world."""
 RUNTIME_ROOT = "/run/faultlab/containers"
 OPERATOR = "faultlab-operator"
 OPERATOR_PORT = 8080

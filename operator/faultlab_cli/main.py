@@ -25,6 +25,7 @@ COMMANDS: lazy_commands.Sections = {
         "check": "commands.runs:check",
         "judge": "commands.runs:judge",
         "test": "commands.nodes:nodes_under_test",
+        "client": "commands.client:app",
         "witness": "commands.witness:witness",
         "convert": "commands.convert:app",
         "sim": "sim:app",

@@ -91,7 +91,9 @@ def vary(
 
 def _value(path: str, text: str) -> Any:
     """The text as YAML. Prose and variables are literal unless quoted: `Disk: full #2` is a title."""
-    is_variable = path.startswith(("load.locustfile.env.", "load.locustfile.settings.", f"{ENV}."))
+    is_variable = path.startswith(
+        ("load.locustfile.env.", "load.client.env.", "load.locustfile.settings.", f"{ENV}.")
+    )
     is_text = is_variable or path in ("title", "description", "unpreventable")
     try:
         f"{path}{text}".encode()

@@ -78,6 +78,7 @@ class Lab:
         only: str | None = None,
         set: Mapping[str, Any] | Sequence[str] = (),
         locustfile: str | Path | None = None,
+        client: str | Path | None = None,
         include: str | Path | Sequence[str | Path] = (),
         exclude: Sequence[str] = (),
         world: str | None = None,
@@ -100,6 +101,7 @@ class Lab:
         if place.is_cluster:
             self._take_turn()
         options = {**vars(place), "seed": seed, "locustfile": locate(locustfile, self._beside)}
+        options["client"] = locate(client, self._beside)
         arguments = [f"--{name}={value}" for name, value in options.items() if value is not None]
         arguments += [f"--set={setting}" for setting in _settings(set)]
         arguments += [f"--include={self._locate_pattern(each)}" for each in _several(include)]

@@ -112,6 +112,18 @@ def test_your_own_store(reader: Reader) -> None:
     assert verdict["leaderBefore"] != verdict["leaderAfter"]
 
 
+def test_your_own_client(reader: Reader) -> None:
+    reader.type("faultlab client new set")
+    reader.type("faultlab client check scenario.yaml --client client.py")
+    (reader.folder / "client.py").write_text(blocks("your-own-client.md", "python")[0])
+    reader.type("faultlab run scenario.yaml --client client.py")
+    reader.type(
+        "faultlab run redis-sentinel-split-brain --client examples/clients/redis_set.py --set speaks=client "
+        "--set port=6379 --set load.workload=set --set load.mix=null"
+    )
+    assert last_verdict(reader)["lostWrites"] > 0
+
+
 def test_a_python_service(reader: Reader) -> None:
     reader.type("faultlab images add bookshop:1.0 examples/bookshop/service")
     start_with_kubectl(reader)

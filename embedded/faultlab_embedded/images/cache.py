@@ -5,7 +5,7 @@
     PROGRAM/.faultlab-*/      work in progress; the next writer removes what an interrupted one left
     .faultlab-index/          the channel's package index
     .faultlab-code/HASH/      the files of an image that stands for a folder; locked like a prefix
-    .faultlab-packages/HASH/  a virtual environment for such images; likewise
+    .faultlab-packages/HASH/  a virtual environment for such images, or a container's packages; likewise
 
 A prefix appears and disappears by one rename, so readers need no lock. Writers lock PROGRAM/.
 """

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from faultlab_embedded.images.errors import ImageError, UnknownImage
 from faultlab_embedded.images.image import Image
+from faultlab_embedded.images.requirements import Wanted
 
 _MAX_REPLY_BYTES = 1 << 24
 
@@ -33,7 +34,14 @@ class ImageClient:
 
     async def resolve(self, name: str, volumes: Sequence[str], on_pulling: Callable[[], None]) -> Image:
         """See `Resolver.resolve`. Raises ImageError."""
-        request = json.dumps({"name": name, "volumes": volumes})
+        return await self._in_turn(name, json.dumps({"name": name, "volumes": volumes}), on_pulling)
+
+    async def install(self, wanted: Wanted, on_pulling: Callable[[], None]) -> str:
+        """Returns the folder with the packages. Raises ImageError."""
+        request = json.dumps({"packages": wanted})
+        return (await self._in_turn(" ".join(wanted.requirements), request, on_pulling)).cache_entry
+
+    async def _in_turn(self, name: str, request: str, on_pulling: Callable[[], None]) -> Image:
         answer = self._waiting.setdefault(request, _Answer())
         async with self._turns[name]:
             if answer.value is None:

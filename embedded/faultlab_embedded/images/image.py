@@ -47,6 +47,8 @@ class Image:
     """A directory with the files of an image that stands for a folder, by their paths in the container."""
     mounts: Mapping[str, str] = field(default_factory=dict)
     """Host directories that containers see read-only, by their paths in the container."""
+    installer: tuple[str, ...] = ()
+    """A command that takes a folder and Python packages, and installs them there: see `requirements`."""
 
     @classmethod
     def from_json(cls, fields: Mapping[str, Any]) -> "Image":

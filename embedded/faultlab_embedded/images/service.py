@@ -2,7 +2,8 @@
 
 A request is one packet, `{"name": ..., "volumes": [...]}`, with a stream socket attached. The replies on that
 socket are JSON lines: `{"pulling": true}` if the network is needed, then `{"image": ...}` or `{"error": ...,
-"unknown": ...}`. Containers cannot reach the service.
+"unknown": ...}`. Containers cannot reach the service. The request `{"packages": ...}` is for a container's
+`requirements`, and their folder is the `cache_entry` of the image in the reply.
 """
 
 import json
@@ -58,6 +59,8 @@ def _serve(server: socket.socket, settings: ImageSettings) -> None:
 def _worker(request: bytes, replies: socket.socket, settings: ImageSettings) -> Callable[[], None]:
     # Imported on the first request, and before the fork: most worlds never ask, the others ask many times.
     from faultlab_embedded.images.folders import builder
+    from faultlab_embedded.images.image import Image
+    from faultlab_embedded.images.requirements import Wanted, install
     from faultlab_embedded.images.resolver import Resolver
 
     def reply(**message: object) -> None:
@@ -70,7 +73,10 @@ def _worker(request: bytes, replies: socket.socket, settings: ImageSettings) -> 
         asked = json.loads(request)
         try:
             resolver = Resolver(settings)
-            if folder := resolver.folders.find(asked["name"]):
+            if "packages" in asked:
+                installed = install(resolver.cache, Wanted(*asked["packages"]), lambda *_: announce_once())
+                image = Image("", (), cache_entry=str(installed))
+            elif folder := resolver.folders.find(asked["name"]):
                 image = builder.build(settings, asked["name"], folder, lambda *_: announce_once()).image()
             else:
                 image = resolver.resolve(progress=lambda *_: announce_once(), **asked).image()

@@ -191,7 +191,7 @@ class ContainerRunner:
         env = container_environment(around.pod, self._container, {}, around.lookup)
         volumes = [b.source for b in around.binds(self._container, env) if b.directory and not b.read_only]
         name = self._container.get("image", "")
-        pulling = asyncio.create_task(self._context.images.pull(name, volumes, self._event))
+        pulling = asyncio.create_task(self._context.images.pull(name, volumes, self._event, env))
         stopping = asyncio.create_task(self._stopping.wait())
         await asyncio.wait((pulling, stopping), return_when=asyncio.FIRST_COMPLETED)
         stopping.cancel()

@@ -51,9 +51,10 @@ class ImageTable:
         return cls(tuple(map(Image.from_json, entries)))
 
 
-def default_table(project: str) -> ImageTable:
+def default_table(project: str, installer: Sequence[str] = ()) -> ImageTable:
     """Maps the pattern `project` to this Python environment; other images are pulled on first use."""
-    return ImageTable((environment_image(project),), ImageSettings.from_environment())
+    image = replace(environment_image(project), installer=tuple(installer))
+    return ImageTable((image,), ImageSettings.from_environment())
 
 
 def environment_image(pattern: str) -> Image:

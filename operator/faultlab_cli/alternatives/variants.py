@@ -31,7 +31,8 @@ class Request:
     exclude: tuple[str, ...] = ()
     secrets: tuple[str, ...] = ()
     tell: Callable[[str], object] = lambda _: None
-    """Gets the lines that say what is sent with the Locust file."""
+    """Gets the lines that say what is sent with the Locust file or the client."""
+    client: Path | None = None
 
     def load(self) -> list[Document]:
         """The scenarios as they are written. Raises CliError."""
@@ -46,6 +47,8 @@ class Request:
             arguments += ["--only", self.only]
         if self.locustfile is not None:
             arguments += ["--locustfile", str(self.locustfile)]
+        if self.client is not None:
+            arguments += ["--client", str(self.client)]
         arguments += [f"--include={path}" for path in self.include]
         arguments += [f"--exclude={pattern}" for pattern in self.exclude]
         arguments += [f"--secret={reference}" for reference in self.secrets]
@@ -135,6 +138,14 @@ def _other(name: str, request: Request) -> Request:
 
 def _finished(document: Document, request: Request, about_alternative: Document | None = None) -> Document:
     """Adds the user's Secrets and Locust file, and what the verdict needs to word its commands."""
+    if request.client is not None:
+        from faultlab_cli.runs.locustfile import with_client
+
+        if request.locustfile is not None:
+            raise CliError("--locustfile is for a service, and --client for a store: leave one out")
+        document = with_client(
+            document, request.client, include=request.include, exclude=request.exclude, tell=request.tell
+        )
     if request.secrets:
         from faultlab_cli.runs.secrets import with_secrets
 

@@ -77,12 +77,21 @@ def run(
             "modules that it imports, the data that it names and its locust.conf are sent with it.",
         ),
     ] = None,
+    client: Annotated[
+        Path | None,
+        typer.Option(
+            "--client",
+            metavar="FILE",
+            help="Load a store that has speaks: client with the class Client in this file. The modules that "
+            "it imports and the data that it names are sent with it.",
+        ),
+    ] = None,
     include: Annotated[
         list[str] | None,
         typer.Option(
             "--include",
             metavar="PATH",
-            help="With --locustfile: also send this file, folder or pattern. May be repeated.",
+            help="With --locustfile or --client: also send this file, folder or pattern. May be repeated.",
         ),
     ] = None,
     exclude: Annotated[
@@ -90,7 +99,8 @@ def run(
         typer.Option(
             "--exclude",
             metavar="PATTERN",
-            help="With --locustfile: do not send files or folders with such a name or path. May be repeated.",
+            help="With --locustfile or --client: do not send files or folders with such a name or path. "
+            "May be repeated.",
         ),
     ] = None,
     secrets: Annotated[
@@ -98,7 +108,7 @@ def run(
         typer.Option(
             "--secret",
             metavar="SECRET",
-            help="Give the Locust file the keys of this Secret as variables; SECRET/KEY or "
+            help="Give the Locust file or client the keys of this Secret as variables; SECRET/KEY or "
             "VARIABLE=SECRET/KEY gives one. It needs the label faultlab.dev/load=enabled. May be repeated.",
         ),
     ] = None,
@@ -139,6 +149,7 @@ def run(
         tuple(settings or ()),
         locustfile,
         place.arguments,
+        client=client,
         include=tuple(include or ()),
         exclude=tuple(exclude or ()),
         secrets=tuple(secrets or ()),

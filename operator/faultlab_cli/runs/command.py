@@ -37,9 +37,10 @@ class RunCommand:
         """Returns the exit code. Raises CliError."""
         request = self.request
         with self.papers.of(request.only or request.given.stem):
-            if request.locustfile is None and (request.include or request.exclude):
+            if request.locustfile is None and request.client is None and (request.include or request.exclude):
                 raise CliError(
-                    "--include and --exclude choose the files of a Locust file: add --locustfile FILE"
+                    "--include and --exclude choose the files of a Locust file: add --locustfile FILE, or "
+                    "--client FILE for those of a client"
                 )
             scenarios = request.load()
         if len(scenarios) > 1:

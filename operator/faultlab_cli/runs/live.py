@@ -116,10 +116,11 @@ def _print_event(console: Console, event: RunEvent) -> None:
 
 def _phases(view: LiveView) -> RenderableType:
     line = Text()
-    reached = (
-        PHASES.index(view.phase) if view.phase in PHASES else (len(PHASES) if view.phase == "Done" else -1)
-    )
-    for number, phase in enumerate(PHASES):
+    shown = list(PHASES)
+    if view.phase == "Setup" or any(phase.name == "Setup" for phase in view.phases):  # Few runs have it.
+        shown.insert(shown.index("WarmUp"), "Setup")
+    reached = shown.index(view.phase) if view.phase in shown else (len(shown) if view.phase == "Done" else -1)
+    for number, phase in enumerate(shown):
         if number:
             line.append(" › ", style="dim")
         line.append(

@@ -1,4 +1,4 @@
-"""`--locustfile FILE`: puts the user's own Locust file into a scenario's load, with what it needs."""
+"""`--locustfile FILE` and `--client FILE`: put the user's code into a load, with what it needs."""
 
 import ast
 import importlib.util
@@ -10,6 +10,7 @@ from typing import Any, Final
 from faultlab.contract.locustfile.files import LIMITS, MOST_UNPACKED_BYTES
 from faultlab.contract.locustfile.left_behind import REASON_WORDS
 from faultlab.contract.locustfile.settings import describe_set_aside
+from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.load_files.inventory import left_behind
 from faultlab_cli.runs.load_files.parcel import Parcel
@@ -44,7 +45,7 @@ def with_locustfile(
     own = {key: value for key, value in _mapping(load.get("locustfile")).items() if key not in _REPLACED}
     if os.path.isdir(file):
         file /= DEFAULT_KEY
-    text = _read(file)
+    text = _read(file, "--locustfile", "a user class such as `class Visitor(HttpUser)` with a @task")
     cwd, file = Path.cwd(), Path(os.path.realpath(file.parent)) / file.name
     parcel = Parcel(file, cwd, include, exclude)
     settings = settings_for(file, cwd, parcel.is_excluded)
@@ -65,17 +66,55 @@ def with_locustfile(
     return {**scenario, "spec": {**spec, "load": {**load, "locustfile": own}}}
 
 
+def with_client(
+    scenario: dict[str, Any],
+    file: Path,
+    *,
+    include: Sequence[str] = (),
+    exclude: Sequence[str] = (),
+    tell: Callable[[str], object] = lambda _: None,
+) -> dict[str, Any]:
+    """Like `with_locustfile`, for a store's client. Locust's settings do not concern it."""
+    spec = scenario.get("spec") or {}
+    load = spec.get("load")
+    if not isinstance(load, dict) or not load.get("workload"):
+        raise CliError(
+            "--client needs a scenario whose load has a workload: write spec.load.workload with one of "
+            f"{', '.join(CLIENT_WORKLOADS)}. `faultlab client new WORKLOAD` writes an example"
+        )
+    own = {key: value for key, value in _mapping(load.get("client")).items() if key not in _REPLACED}
+    if os.path.isdir(file):
+        file /= DEFAULT_FILE
+    text = _read(file, "--client", "`class Client` with the workload's methods")
+    cwd, file = Path.cwd(), Path(os.path.realpath(file.parent)) / file.name
+    parcel, settings, env = Parcel(file, cwd, include, exclude), Settings(), _mapping(own.get("env"))
+    fields: dict[str, Any] = {"inline": text}
+    if file.is_file():
+        texts = {name: str(value) for name, value in env.items()}
+        found = Search(file, cwd, texts, parcel.may_send).run(list(texts.values()), parcel.included)
+        parcel.fill(found)
+        settings.note_variables(found.variables)
+        fields = _fields(file, text, parcel, found, env, DEFAULT_FILE)
+        del fields["leftBehind"]
+        if file.name != DEFAULT_FILE:
+            fields.setdefault("path", file.name)  # Errors name the file.
+    for line in _report(file, parcel, settings, {*env, *_secret_variables(own)}, "client"):
+        tell(line)
+    own |= {name: value for name, value in fields.items() if value}
+    return {**scenario, "spec": {**spec, "load": {**load, "client": own}}}
+
+
 def _mapping(value: Any) -> dict[str, Any]:
     """What else is written there, the API server refuses later."""
     return value if isinstance(value, dict) else {}
 
 
-def _read(file: Path) -> str:
+def _read(file: Path, option: str, wanted: str) -> str:
     try:
         with file.open("rb") as stream:
             data = stream.read(MOST_UNPACKED_BYTES + 1)
     except OSError as error:
-        raise CliError(f"--locustfile {file}: {error.strerror}") from error
+        raise CliError(f"{option} {file}: {error.strerror}") from error
     if len(data) > MOST_UNPACKED_BYTES:
         raise CliError(f"{file} is too large: a load may have {LIMITS}")
     try:
@@ -87,11 +126,13 @@ def _read(file: Path) -> str:
     except (ValueError, RecursionError, MemoryError) as error:
         raise CliError(f"{file} is not a Python file: {error}") from error
     if not tree.body:
-        raise CliError(f"{file} is empty: write a user class such as `class Visitor(HttpUser)` with a @task")
+        raise CliError(f"{file} is empty: write {wanted}")
     return text
 
 
-def _fields(file: Path, text: str, parcel: Parcel, found: Found, env: dict[str, Any]) -> dict[str, Any]:
+def _fields(
+    file: Path, text: str, parcel: Parcel, found: Found, env: dict[str, Any], default_name: str = DEFAULT_KEY
+) -> dict[str, Any]:
     """Lays the files out as they are on this machine, below the deepest folder that has them all."""
     is_inline = len(text.encode()) <= LONGEST_INLINE
     if is_inline and len(parcel.contents) == 1:
@@ -102,7 +143,7 @@ def _fields(file: Path, text: str, parcel: Parcel, found: Found, env: dict[str, 
     files = parcel.files(root, file if is_inline else None)
     fields: dict[str, Any] = {"inline": is_inline and text, "files": files.text, "packedFiles": files.packed}
     fields["leftBehind"] = left_behind(parcel, found, file, Path.cwd(), root)
-    if file != root / DEFAULT_KEY:
+    if file != root / default_name:
         fields["path"] = str(file.relative_to(root))
     if working_directory != root:
         fields["workingDirectory"] = str(working_directory.relative_to(root))
@@ -120,7 +161,9 @@ def _secret_variables(locustfile: dict[str, Any]) -> list[str]:
     return [str(entry.get("variable") or entry["key"]) for entry in entries if "key" in entry]
 
 
-def _report(file: Path, parcel: Parcel, settings: Settings, supplied: set[str]) -> Iterator[str]:
+def _report(
+    file: Path, parcel: Parcel, settings: Settings, supplied: set[str], field: str = "locustfile"
+) -> Iterator[str]:
     sent = [parcel.shown(path) for path in (file, *sorted(parcel.contents.keys() - {file}))]
     size = f" ({byte_size(sum(map(len, parcel.contents.values())))})" if parcel.contents else ""
     yield f"Sending {counted(len(sent), 'file')}{size}: {_listed(sent)}"
@@ -134,7 +177,7 @@ def _report(file: Path, parcel: Parcel, settings: Settings, supplied: set[str]) 
         yield f"Not sent: {_listed(reasons)}. If the load needs one, name it with --include FILE"
     if variables := [name for name in settings.other_variables if name not in supplied]:
         yield (
-            f"Not sent: {_listed(variables)}. If the load needs one: --set load.locustfile.env.NAME=VALUE, "
+            f"Not sent: {_listed(variables)}. If the load needs one: --set load.{field}.env.NAME=VALUE, "
             "or --secret for a token"
         )
     if settings.set_aside:

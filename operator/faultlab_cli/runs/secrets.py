@@ -1,4 +1,4 @@
-"""`--secret [VARIABLE=]SECRET[/KEY]`: lets a scenario's Locust file take variables from Secrets."""
+"""`--secret [VARIABLE=]SECRET[/KEY]`: lets a scenario's Locust file or client take variables from Secrets."""
 
 import copy
 from collections.abc import Sequence
@@ -18,14 +18,15 @@ def with_secrets(scenario: Document, options: Sequence[str], *, gets_locustfile:
     sources = [_parse(option) for option in options]
     scenario = copy.deepcopy(scenario)
     load = (scenario.get("spec") or {}).get("load")
-    if not isinstance(load, dict) or not (gets_locustfile or load.get("locustfile")):
+    field = "client" if isinstance(load, dict) and load.get("client") else "locustfile"
+    if not isinstance(load, dict) or not (gets_locustfile or load.get(field)):
         raise CliError(
             "--secret gives variables to a Locust file: add --locustfile FILE to a scenario with a load. For "
             "a store's login, use --set load.clientAuth.secretName=SECRET"
         )
-    own = load["locustfile"] = load.get("locustfile") or {}
+    own = load[field] = load.get(field) or {}
     if not isinstance(own, dict) or not isinstance(own.get("secrets") or [], list):
-        raise CliError("spec.load.locustfile must be a mapping, and its secrets a list")
+        raise CliError(f"spec.load.{field} must be a mapping, and its secrets a list")
     own["secrets"] = [*(own.get("secrets") or []), *sources]
     return scenario
 

@@ -27,6 +27,8 @@ _HARMLESS: Final = _WORDS | {"invocation", "alternatives", "annotations"}
 _TEXT: Final = _WORDS | {"set", "path", "indexUrl", "requirements"}
 _BY_NAME: Final = frozenset({"env", "settings", "headers", "annotations"})
 """Mappings from a name that the user chose to its value."""
+_OWN_CODE: Final = ("locustfile", "client")
+"""A client has the same fields for its files and variables as a Locust file."""
 _FILES: Final = ("data", "files")
 _PUBLIC: Final = frozenset({"name", "kind", "image", "speaks"})
 _LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
@@ -103,7 +105,7 @@ def _masked(masker: Masker, node: Any, is_text: bool = False, known: Collection[
         return node
     result = {}
     for field, value in node.items():
-        if field == "locustfile" and isinstance(value, Mapping):
+        if field in _OWN_CODE and isinstance(value, Mapping):
             done = next((after for before, after in known if before == value), None)
             result[field] = _masked_locustfile(masker, value) if done is None else done
         elif field == "value" and isinstance(value, str) and isinstance(node.get("name"), str):
@@ -229,7 +231,7 @@ def _fields(node: Any) -> Iterator[tuple[str, Any]]:
 
 
 def _locustfiles(document: Any) -> list[Mapping[str, Any]]:
-    return [own for field, own in _fields(document) if field == "locustfile" and isinstance(own, Mapping)]
+    return [own for field, own in _fields(document) if field in _OWN_CODE and isinstance(own, Mapping)]
 
 
 def _public_names(document: Any) -> Iterator[str]:

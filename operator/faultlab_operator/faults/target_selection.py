@@ -6,6 +6,7 @@ import random
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
+from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView, who_leads
 from faultlab_operator.common.containers import container_names
 from faultlab_operator.core.cache import Object
@@ -118,7 +119,9 @@ def choose_now(
             raise Refusal(
                 "Leaderless",
                 f"{scope.system.kind} {scope.system.name} has no leader (no member reports a leader or a "
-                "term), so the roles leader and follower match nobody: write role: any, or members: [NAME]",
+                "term), so the roles leader and follower match nobody: write role: any, or members: [NAME]"
+                + ", or give your client the method leader"
+                * _speaks_client(views),
             ) from error
         raise
     for name in sorted(kind.touches(chosen)):
@@ -241,3 +244,7 @@ async def why_node_cannot(agents: Agents, node: str, needs: str) -> str:
     if found is None:
         return "its agent is older than this operator: wait until the new agent runs there"
     return "" if found.available else found.message
+
+
+def _speaks_client(views: Mapping[str, MemberView]) -> bool:
+    return any(view.status is not None and view.status.system == SPEAKS for view in views.values())

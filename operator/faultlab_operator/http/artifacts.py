@@ -29,6 +29,7 @@ _TYPES: Final = {
     ".json": "application/json",
     ".ndjson": "application/x-ndjson",
     ".html": "text/html",
+    ".log": "text/plain",
     ".csv": "text/csv",
     ".yaml": "application/yaml",
 }

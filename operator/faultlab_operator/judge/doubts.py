@@ -311,6 +311,38 @@ NEW_USERS_REFUSED: Final = Doubt(
     invalidates=False,
 )
 
+# Was it the store, or the user's own client?
+
+CLIENT_MISTAKE: Final = Doubt(
+    name="clientMistake",
+    condition="A method of your own client returned what it must not, or used a name that does not exist.",
+    words="the client has a mistake: {mistake}",
+    remedy="repair the method that the verdict names",
+    invalidates=True,
+)
+CLIENT_RESTARTED: Final = Doubt(
+    name="clientRestarted",
+    condition="The process of your own client crashed or hung as a whole, and the load replaced it.",
+    words="the client's process had to be restarted, because {why}: {remedy}",
+    remedy="read load.log, and give the driver timeouts",
+    invalidates=True,
+)
+FAILED_WRITE_READ: Final = Doubt(
+    name="failedWriteRead",
+    condition="Your own client called a write failed, and its value was read.",
+    words="the {f} at {time} counted as failed because {why}, but its value was read. Either the store kept "
+    "what it had refused, or the client is wrong: {remedy}",
+    remedy="let `failed` return True only for errors that prove it, and turn the driver's retries off",
+    invalidates=False,
+)
+FINAL_READS_UNANSWERED: Final = Doubt(
+    name="finalReadsUnanswered",
+    condition="No member answered your own client in the last third of the final reads.",
+    words="the store could not be read in the end: {remedy}",
+    remedy="read load.log, or raise load.client.finalReadTimeout",
+    invalidates=False,
+)
+
 # Could the checks have seen the damage?
 
 WRITES_NOT_FOLLOWED: Final = Doubt(

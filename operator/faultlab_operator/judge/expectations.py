@@ -10,6 +10,7 @@ import msgspec
 
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
+from faultlab_operator.judge.checks.contents import unless_the_client_is_suspect
 from faultlab_operator.judge.checks.general import CHECKS, Findings, own_checks
 from faultlab_operator.judge.declared import ANOMALIES, NUMBERS, check_of_anomaly, declaration
 from faultlab_operator.judge.invariants import INVARIANTS
@@ -56,7 +57,7 @@ def _run_check(entry: ExpectEntry, findings: Findings) -> CheckRecord | None:
     """Returns the result of the entry's check, whatever the entry expects of it; None for ALWAYS_CHECKED."""
     name = _check_name(entry)
     if name in CHECKS:
-        return CHECKS[name].by.run(entry, findings)
+        return unless_the_client_is_suspect(CHECKS[name].by.run(entry, findings), name, findings.measured.run)
     if name in findings.invariants:
         invariant = findings.invariants[name]
         found = invariant.of_all() if entry.of is None else invariant.of(entry.of)

@@ -21,6 +21,9 @@ from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.activity import Activity, activity
 from faultlab_operator.judge.leadership import leadership_periods
 from faultlab_operator.judge.lost_writes import Covered, Kept, Moment, Staleness, check_durability, staleness
+from faultlab_operator.judge.own_client.contents import Contents
+from faultlab_operator.judge.own_client.ending import Notes, notes_in
+from faultlab_operator.judge.own_client.workloads import contents_of
 from faultlab_operator.judge.windows import history_ns
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import is_long
@@ -65,17 +68,33 @@ class RecordedRun:
         return tuple(sorted(without_terms)) if len(without_terms) > 1 else ()
 
     @cached_property
+    def client_notes(self) -> Notes:
+        """What the load says about the user's own client."""
+        return notes_in(self.history)
+
+    @cached_property
+    def contents(self) -> Contents | None:
+        """What the user's own client found in the store; None for other loads."""
+        if not self.record.workload:
+            return None
+        return contents_of(self.record.workload, self.operations, self.client_notes.final_reads, self.moments)
+
+    @cached_property
     def kept(self) -> Kept:
         """The fate of the acknowledged writes; undecided with rival leaders or without a load's final
         read."""
         if self.rivals or not self.record.has_load or self.record.of_requests:
             return Kept(0, [], 0, 0)
+        if self.contents is not None:
+            return self.contents.kept
         lag_ns = LAG_NS if self.record.weak_reads else 0
         return check_durability(self.operations, lag_ns, list(self.moments.values()))
 
     @property
     def staleness(self) -> Staleness:
         """The reads that missed an acknowledged write."""
+        if self.contents is not None:
+            return self.contents.kept.staleness or Staleness(0, 0, [], set(), None)
         return self.kept.staleness or staleness(self.operations)
 
     @cached_property

@@ -3,17 +3,20 @@
 A scenario bounds one with `{check: NAME, atMost: 1500ms}`.
 """
 
+import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
 
+from faultlab.contract.run import RunEvent
 from faultlab.history.operations import Operation
+from faultlab.history.totals import totals
 from faultlab_operator.common.formatting import milliseconds
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge import availability
 from faultlab_operator.judge.availability import Measure, Window
 from faultlab_operator.judge.reachability import reachability_during
-from faultlab_operator.judge.windows import FaultWindow
+from faultlab_operator.judge.windows import FaultWindow, fault_windows
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.checks import Check
 
@@ -29,6 +32,7 @@ class Measured:
     """Whether anybody was elected."""
     own_failover: tuple[float | None, str] | None = None
     """See `ReportSection.failover`: the terms of different leaders cannot be compared."""
+    elections: Sequence[RunEvent] = ()
 
 
 class Timed(NamedTuple):
@@ -67,6 +71,8 @@ def _failover(run: Measured, fault: FaultWindow) -> Measure:
     cut = next(record for record in run.record.faults if record.name == fault.name)
     if not run.leaders:
         return Measure(None, "nobody was elected leader in this run")
+    if run.record.workload:
+        return _failover_without_terms(run, fault.window)
     reachability = reachability_during(cut, run.record)
     system = reachability.members
     if (
@@ -81,6 +87,26 @@ def _failover(run: Measured, fault: FaultWindow) -> Measure:
         reason = f"nobody could take over for {milliseconds(lasted_ms)}: {who} {needed}"
         return Measure(None, reason, longer_than_ms=lasted_ms)
     return availability.failover(run.operations, fault.window.start_ns)
+
+
+def _failover_without_terms(run: Measured, fault: Window) -> Measure:
+    """For the user's own client, whose writes do not say which leader took them: the longest gap between
+    writes that lasted, from the fault's start until the client named another leader."""
+    elected = sorted((each.time_ns, each.subject) for each in run.elections if each.time_ns is not None)
+    old = next((name for at_ns, name in reversed(elected) if at_ns < fault.start_ns), None)
+    if old is None:
+        return Measure(None, "no leader is known from before the fault")
+    faults_ns = [each.window.start_ns for each in fault_windows(run.record)]
+    until_ns = min((at_ns for at_ns in faults_ns if at_ns >= fault.end_ns), default=math.inf)
+    later = (each for each in elected if fault.start_ns <= each[0] < until_ns and each[1] != old)
+    at_ns, new = next(later, (0, None))
+    gap = availability.longest_write_gap(run.operations, Window(fault.start_ns, at_ns + 1))
+    if new is None or gap is None:
+        return Measure(None, f"nobody took over from {old}")
+    length_ms = gap.length_ns / NS_PER_MS
+    if gap.end_ns > max(totals(run.operations).acknowledged[-1:], default=0):
+        return Measure(None, f"no write succeeded after {new} took over", longer_than_ms=length_ms)
+    return Measure(length_ms, f"the longest time without a lasting write until {new} took over from {old}")
 
 
 def _unavailability(run: Measured, fault: FaultWindow) -> Measure:

@@ -1,6 +1,6 @@
-"""Checks what a load with a locustfile needs before its pod is made.
+"""Checks what a load with a locustfile or a client needs before its pod is made.
 
-A locustfile is code by the LoadTest's author, who may not be allowed to read Secrets. So the operator reads
+Either is code by the LoadTest's author, who may not be allowed to read Secrets. So the operator reads
 the system's CA and passes on only certificates, which are public. For Secrets that opt in, see `secrets.py`.
 """
 
@@ -10,6 +10,7 @@ from typing import Final
 
 from faultlab.contract.load import SERVICE_PROTOCOLS
 from faultlab.contract.locustfile.files import BadFiles, check_path
+from faultlab.contract.own_client import SPEAKS
 from faultlab_operator.errors import NotFound
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.loads.locustfile import Locustfile
@@ -27,9 +28,26 @@ class CannotStart(Exception):
         """For the condition Ready."""
 
 
+def protocol_mismatch(has_client: bool, speaks_client: bool) -> str:
+    """Says so if only one of a load and its system is meant for the user's own client."""
+    if has_client and not speaks_client:
+        return f"a client is for a system with speaks: {SPEAKS} and a port: write these"
+    if speaks_client and not has_client:
+        return (
+            f"a system that speaks {SPEAKS} needs yours: write load.workload, and use `faultlab run --client "
+            "FILE`. `faultlab client new WORKLOAD` writes an example"
+        )
+    return ""
+
+
+def about_field(message: str, field: str) -> str:
+    """Words a message about a locustfile for the field that has the load's code, whose parts are the same."""
+    return message if field == "locustfile" else re.sub(r"(?<![-\w])locustfile\b|Locust file", field, message)
+
+
 async def check_locustfile(kube: KubeClient, namespace: str, locustfile: Locustfile, speaks: str) -> None:
-    """Raises CannotStart unless the system is a service and the file is there."""
-    if speaks not in SERVICE_PROTOCOLS:
+    """Raises CannotStart unless the system is one for such code, and the file is there."""
+    if speaks not in (*SERVICE_PROTOCOLS, SPEAKS):
         raise CannotStart(
             "NotAService",
             "a locustfile is for a system that speaks http or tcp; stores are loaded by the lab's "

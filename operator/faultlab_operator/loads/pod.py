@@ -14,13 +14,19 @@ from faultlab.contract.load import (
     LoadConfig,
     Locustfile,
     Mix,
+    OwnClient,
     Shape,
     Spikes,
     Stage,
     Stop,
     Waves,
 )
-from faultlab.contract.locustfile.variables import INDEX_VARIABLE, SECRET_VARIABLES
+from faultlab.contract.locustfile.variables import (
+    INDEX_VARIABLE,
+    REQUIREMENTS_VARIABLE,
+    SECRET_VARIABLES,
+    requirements_request,
+)
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab.contract.timeouts import TIMEOUTS, Timeouts
@@ -34,6 +40,7 @@ from faultlab_operator.children.common import (
     http_probe,
 )
 from faultlab_operator.core.images import DEFAULT_PULLS, PullPolicies
+from faultlab_operator.loads.client import weights_of
 from faultlab_operator.loads.locustfile import DEFAULT_KEY
 from faultlab_operator.loads.resource import LoadTest
 from faultlab_operator.resources.duration import Duration
@@ -120,8 +127,8 @@ def stop_of(load: LoadTest) -> Stop | None:
 
 
 def locustfile_of(load: LoadTest, from_secrets: Collection[str] = ()) -> Locustfile | None:
-    """Converts the spec's locustfile to the load pod's format, without what these variables replace."""
-    own = load.spec.locustfile
+    """Converts the spec's own code to the load pod's format, without what these variables replace."""
+    own = load.spec.own_code
     if own is None:
         return None
     name = DEFAULT_KEY if own.config_map is None else own.config_map.key
@@ -135,6 +142,20 @@ def locustfile_of(load: LoadTest, from_secrets: Collection[str] = ()) -> Locustf
         place=own.path,
         working_directory=own.working_directory,
         left_behind=own.left_behind,
+    )
+
+
+def client_of(load: LoadTest, code: Locustfile | None) -> OwnClient | None:
+    """Converts the spec's client to the load pod's format."""
+    spec = load.spec
+    if spec.client is None or spec.workload is None or code is None:
+        return None
+    return OwnClient(
+        code,
+        spec.workload,
+        weights_of(spec.workload, spec.mix.model_dump()),
+        setup_timeout_ms=round(spec.client.setup_timeout.ms),
+        final_read_timeout_ms=round(spec.client.final_read_timeout.ms),
     )
 
 
@@ -153,13 +174,14 @@ def load_config(
     """Builds the load pod's configuration; `seed` is used if the spec has none. For `login` see
     `load_children`."""
     spec = load.spec
+    code = locustfile_of(load, secrets.variables if secrets else ())
     return LoadConfig(
         name=load.metadata.name,
         members=members,
         users=spec.users,
         workers=spec.workers,
         arrival=arrival_of(load),
-        mix=Mix(**spec.mix.model_dump()),
+        mix=Mix() if spec.client else Mix(**spec.mix.model_dump(exclude_none=True)),
         keys=keys_of(load),
         operation_timeout_ms=round(spec.operation_timeout.ms),
         retries=spec.retries,
@@ -182,7 +204,8 @@ def load_config(
         ca_file=None if tls is None else f"{TLS_FOLDER}/{CA_FILE}",
         server_name=None if tls is None else tls.server_name,
         options=dict(options or {}),
-        locustfile=locustfile_of(load, secrets.variables if secrets else ()),
+        locustfile=None if spec.client else code,
+        client=client_of(load, code) or msgspec.UNSET,
         transactions=spec.transactions.settings() if spec.transactions else None,
         connection_probe=False if spec.connection_probe is False else msgspec.UNSET,
         reconnect_every_ms=msgspec.UNSET if spec.reconnect_every is None else round(spec.reconnect_every.ms),
@@ -217,7 +240,7 @@ def load_children(
     """The load's ConfigMap and Pod.
 
     `login` is the Secret of the user whom clients log in as where the LoadTest names none. A pod that runs
-    a locustfile refers to no Secret but `secrets`, and gets `certificates`, the CA of `tls`, through its
+    its author's code refers to no Secret but `secrets`, and gets `certificates`, the CA of `tls`, through its
     ConfigMap. Whoever has `token` may change the members' addresses.
     """
     name = load.metadata.name
@@ -234,7 +257,7 @@ def load_children(
         secrets=secrets,
     )
     config = config_map(f"{name}-load-config", "LoadTest", load.metadata, labels, settings)
-    if (own := load.spec.locustfile) is not None:
+    if (own := load.spec.own_code) is not None:
         files = {DEFAULT_KEY: own.inline, CA_FILE: certificates}
         if own.files or own.packed_files:
             files[FILES_KEY] = msgspec.json.encode(own.all_files()).decode()
@@ -250,14 +273,14 @@ def load_children(
 
 
 def _login(load: LoadTest, otherwise: str | None) -> str | None:
-    if load.spec.locustfile is not None:
+    if load.spec.own_code is not None:
         return None
     return otherwise if load.spec.client_auth is None else load.spec.client_auth.secret_name
 
 
 def _files(load: LoadTest, login: str | None, tls: Tls | None) -> Iterator[tuple[str, str, Object]]:
     """Yields the name, folder and source of each volume that only some loads have."""
-    own = load.spec.locustfile
+    own = load.spec.own_code
 
     def of_config(key: str) -> Object:
         name = f"{load.metadata.name}-load-config"
@@ -293,6 +316,9 @@ def _pod_spec(
         env.append({"name": TOKEN_DIGEST, "value": hashlib.sha256(token.encode()).hexdigest()})
     if secrets is not None:
         env += secrets.env()
+    if (code := locustfile_of(load, secrets.variables if secrets else ())) and code.requirements:
+        request = requirements_request(code.requirements, code.index_url, code.env)
+        env.append({"name": REQUIREMENTS_VARIABLE, "value": request.replace("$", "$$")})
     return {
         "restartPolicy": "Never",
         "terminationGracePeriodSeconds": TERMINATION_GRACE_S,

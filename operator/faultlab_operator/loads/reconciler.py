@@ -11,6 +11,7 @@ from pydantic import ValidationError
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import LoadOffer, LoadStatus
 from faultlab.contract.locustfile.settings import describe_set_aside
+from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView
 from faultlab_operator.children.ownership import controller_uid, is_terminating
 from faultlab_operator.children.validation_messages import model_problem
@@ -18,7 +19,13 @@ from faultlab_operator.common.pod_problems import problem_of
 from faultlab_operator.core import Key
 from faultlab_operator.errors import MemberUnreachable, Refused
 from faultlab_operator.kube.conditions import set_condition
-from faultlab_operator.loads.own_code import CannotStart, certificates, check_locustfile
+from faultlab_operator.loads.own_code import (
+    CannotStart,
+    about_field,
+    certificates,
+    check_locustfile,
+    protocol_mismatch,
+)
 from faultlab_operator.loads.pod import arrival_of, load_children, load_pod_name
 from faultlab_operator.loads.resource import LoadTest, LoadTestStatus
 from faultlab_operator.loads.secrets import copy_secrets
@@ -113,22 +120,26 @@ class LoadTestReconciler:
         seed = int(load.metadata.uid.replace("-", "")[:12] or "1", 16)
         kube, namespace, tls, ca = self._services.kube, load.metadata.namespace, kind.clients.tls(system), ""
         login, secrets = kind.clients.login(system), None
-        if load.spec.locustfile is not None:
+        speaks = kind.clients.speaks(system)
+        problem, reason = protocol_mismatch(load.spec.client is not None, speaks == SPEAKS), "WrongProtocol"
+        if not problem and (own := load.spec.own_code) is not None:
             try:
-                await check_locustfile(kube, namespace, load.spec.locustfile, kind.clients.speaks(system))
+                await check_locustfile(kube, namespace, own, speaks)
                 ca = "" if tls is None else await certificates(kube, namespace, tls)
                 secrets = await copy_secrets(kube, load, login)
             except CannotStart as error:
-                # Somebody may still make what is missing, but a run must not wait for that.
-                phase = "Failed" if SCENARIO in load.metadata.labels else "Waiting"
-                await self._write_status(load, phase, False, error.reason, str(error))
-                return WAITING_S
+                problem, reason = about_field(str(error), load.spec.own_field), error.reason
+        if problem:
+            # Somebody may still make what is missing, but a run must not wait for that.
+            phase = "Failed" if SCENARIO in load.metadata.labels else "Waiting"
+            await self._write_status(load, phase, False, reason, problem)
+            return WAITING_S
         children = load_children(
             load,
             kind.clients.endpoints(system),
             seed,
             self._services.settings.image,
-            speaks=kind.clients.speaks(system),
+            speaks=speaks,
             login=login,
             profile=kind.clients.load_profile(spec),
             tls=tls,
@@ -346,8 +357,9 @@ def _describe(status: LoadStatus) -> str:
 
 
 def _problem_of_image(load: LoadTest, pod: Mapping[str, Any]) -> str:
-    """Why the locustfile's own image cannot run; empty if it can, or if there is none."""
-    image = load.spec.locustfile and load.spec.locustfile.image
+    """Why the load's own image cannot run; empty if it can, or if there is none."""
+    own, field = load.spec.client or load.spec.locustfile, load.spec.own_field
+    image = own and own.image
     for container in (pod.get("status") or {}).get("containerStatuses") or () if image else ():
         state = container.get("state") or {}
         why = state.get("waiting") or state.get("terminated") or {}
@@ -355,7 +367,7 @@ def _problem_of_image(load: LoadTest, pod: Mapping[str, Any]) -> str:
         if why.get("reason") in ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"):
             return (
                 f"the image {image} cannot be pulled: {detail}. If you need only Python packages, write "
-                "locustfile.requirements instead of locustfile.image"
+                f"{field}.requirements instead of {field}.image"
             )
         if why.get("reason") in ("StartError", "ContainerCannotRun", "RunContainerError"):
             return f"the image {image} cannot run the load: build it FROM the lab's own image ({detail})"

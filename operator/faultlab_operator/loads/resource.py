@@ -1,10 +1,12 @@
 """LoadTest: clients that load a system and record every operation, in one pod."""
 
-from typing import Annotated, ClassVar, Final, Literal
+from typing import Annotated, Any, ClassVar, Final, Literal
 
 from pydantic import Field
 
 from faultlab.contract.load import MOST_NEW_KEYS
+from faultlab.contract.own_client import CLIENT_WORKLOADS, WorkloadName
+from faultlab_operator.loads.client import WITH_A_CLIENT, Client, weights_of
 from faultlab_operator.loads.locustfile import WITH_A_LOCUSTFILE, Locustfile
 from faultlab_operator.loads.transactions import WITH_TRANSACTIONS, Transactions
 from faultlab_operator.resources.base import AGE, Column, Model, Resource, Rule, Status, Text
@@ -39,6 +41,12 @@ class Arrival(Model):
     )
 
 
+def _of_workload(workload: str, f: str, does: str) -> Any:
+    default = CLIENT_WORKLOADS[workload].weights[f]
+    description = f"For the workload {workload}: {does}. {default} when left out."
+    return Field(default=None, ge=0, le=1000, description=description)
+
+
 class Mix(Model):
     """Relative weights of the operations. Reads are spread over the types of keys that are written."""
 
@@ -57,11 +65,17 @@ class Mix(Model):
     )
     order: int = Field(default=0, ge=0, le=1000, description="A shop's customer places an order.")
     cancel: int = Field(default=0, ge=0, le=1000, description="She cancels one of her orders.")
+    add: int | None = _of_workload("set", "add", "adds a value")
+    enqueue: int | None = _of_workload("queue", "enqueue", "publishes a message")
+    dequeue: int | None = _of_workload("queue", "dequeue", "takes a message")
+    send: int | None = _of_workload("log", "send", "appends a message")
+    poll: int | None = _of_workload("log", "poll", "reads from an offset on")
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Rule(
             "self.read + self.write + self.cas + self.append + self.incr + self.propose + self.delete + "
-            "self.update + self.txn + self.order + self.cancel > 0",
+            "self.update + self.txn + self.order + self.cancel > 0 || "
+            "has(self.add) || has(self.enqueue) || has(self.send)",
             "a mix of nothing is no load: write for example mix: {read: 50, write: 35, cas: 15}",
         ),
     )
@@ -299,6 +313,12 @@ class LoadTestSpec(Model):
         description="For a system that speaks http or tcp: your own Locust file. Without one, each user asks "
         "for /, or connects and hangs up.",
     )
+    client: Client | None = None
+    workload: WorkloadName | None = Field(
+        default=None,
+        description="For your own client: its operations and their checks. Without a `mix`, the workload's "
+        "own applies.",
+    )
     users: int = Field(
         default=20,
         ge=1,
@@ -359,8 +379,8 @@ class LoadTestSpec(Model):
     client_auth: LoginSecret | None = Field(
         default=None,
         description="The clients' login, if the system requires one; defaults to the user that the system "
-        "names, if any. A locustfile gets it as `FAULTLAB_USERNAME` and `FAULTLAB_PASSWORD`, if the Secret "
-        "has the label `faultlab.dev/load: enabled`.",
+        "names, if any. A locustfile or a client gets it as `FAULTLAB_USERNAME` and `FAULTLAB_PASSWORD`, "
+        "if the Secret has the label `faultlab.dev/load: enabled`.",
     )
     shape: Shape | None = None
     stop: Stop | None = None
@@ -396,7 +416,26 @@ class LoadTestSpec(Model):
         ),
         *WITH_A_LOCUSTFILE,
         *WITH_TRANSACTIONS,
+        *WITH_A_CLIENT,
     )
+
+    @property
+    def own_code(self) -> Locustfile | None:
+        """The code of the load's author, be it a Locust file or a client."""
+        return self.locustfile if self.client is None else self.client.as_locustfile()
+
+    @property
+    def own_field(self) -> str:
+        """The field that has `own_code`."""
+        return "locustfile" if self.client is None else "client"
+
+    @property
+    def weights(self) -> dict[str, int]:
+        """The weights of the operations, by the mix or else by the workload."""
+        mix = self.mix.model_dump(exclude_none=True)
+        if self.workload is None:
+            return mix
+        return weights_of(self.workload, mix) or dict(CLIENT_WORKLOADS[self.workload].weights)
 
 
 class LoadTestStatus(Status):
@@ -485,6 +524,8 @@ class LoadTest(Resource):
         ),
         _stays("system"),
         _stays("locustfile", optional=True),
+        _stays("client", optional=True),
+        _stays("workload", optional=True),
         _stays("workers"),
         _stays("mix"),
         _stays("keys"),

@@ -39,7 +39,7 @@ async def copy_secrets(kube: KubeClient, load: LoadTest, system_login: str | Non
     opt in like any other, because the system may be somebody else's. Raises CannotStart, KubeError.
     """
     namespace, spec = load.metadata.namespace, load.spec
-    sources = spec.locustfile.secrets or [] if spec.locustfile else []
+    sources = own.secrets or [] if (own := spec.own_code) else []
     login = system_login if spec.client_auth is None else spec.client_auth.secret_name
     keys: dict[str, list[str]] = {source.name: [] for source in sources}
     for source in sources:

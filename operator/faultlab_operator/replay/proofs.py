@@ -259,6 +259,10 @@ def _did(one: Operation) -> str:
         # Lists show as one text, in which each value has its end in it.
         "append": f"appended {value.rstrip(',')}",
         "propose": f"proposed {value}" + ("" if one.result is None else f" and was told {result}"),
+        "add": f"added {value}",
+        "enqueue": f"enqueued {value}",
+        "dequeue": f"dequeued {result}",
+        "send": f"sent {value}" + ("" if one.result is None else f" to offset {result}"),
         "delete": "deleted the key",
         "acquire": "took the lock",
         "release": "gave the lock back",

@@ -46,7 +46,7 @@ def evidence(found: Any) -> Markup:
 def describe(op: Mapping[str, Any]) -> str:
     """`read → 17`, `write 17`, `cas 16 → 17 (unknown)`."""
     asked = op.get("value")
-    if op["f"] in ("read", "get"):
+    if op["f"] in ("read", "get", "dequeue"):
         text = f"{op['f']} → {in_words(op.get('result'))}"
     elif op["f"] == "cas" and isinstance(asked, Sequence) and len(asked) == 2:
         text = f"cas {in_words(asked[0])} → {in_words(asked[1])}"

@@ -13,6 +13,7 @@ import msgspec
 
 from faultlab.contract.facts.earlier import with_earlier_facts
 from faultlab.contract.load import SERVICE_PROTOCOLS
+from faultlab.contract.own_client import LOG_FILE
 from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent, VerdictDocument
 from faultlab.contract.wording import weighed
@@ -38,7 +39,16 @@ LOCUST_FILES = {
     "locust-failures.csv": "stats/failures/csv",
 }
 """Locust's own report files, and their paths on its page."""
-ARTIFACTS = (VERDICT_FILE, REPORT_FILE, REPLAY_FILE, EVENTS_FILE, HISTORY_FILE, RUN_FILE, *LOCUST_FILES)
+ARTIFACTS = (
+    VERDICT_FILE,
+    REPORT_FILE,
+    REPLAY_FILE,
+    EVENTS_FILE,
+    HISTORY_FILE,
+    RUN_FILE,
+    *LOCUST_FILES,
+    LOG_FILE,
+)
 """The files that a run's outside may fetch, in the order in which a person wants them."""
 
 ABORTED = "the run was aborted"
@@ -150,6 +160,11 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     def of_requests(self) -> bool:
         """Whether the load sent requests to a service. Nothing is known of keys, writes or a leader then."""
         return self.has_load and sends_requests(self.spec["load"], self.settings_of(self.under_load))
+
+    @property
+    def workload(self) -> str:
+        """That of the user's own client; empty for other loads."""
+        return self.scenario_spec.load.workload or ""
 
     @property
     def aborted(self) -> str:

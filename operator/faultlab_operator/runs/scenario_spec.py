@@ -66,6 +66,7 @@ class Load(msgspec.Struct, frozen=True, rename="camel"):
     shape: _Spec | None = None
     stop: _Spec | None = None
     locustfile: _Spec | None = None
+    workload: str | None = None
 
     @property
     def steady_arrival(self) -> Arrival:

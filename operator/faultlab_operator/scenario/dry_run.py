@@ -33,6 +33,7 @@ from faultlab_operator.scenario.manifests import (
 )
 from faultlab_operator.scenario.nemesis.plan import plan_errors
 from faultlab_operator.scenario.nemesis.targets import target_errors
+from faultlab_operator.scenario.own_client import client_errors
 from faultlab_operator.scenario.ownership import whose
 from faultlab_operator.scenario.raw.manifests import is_plain, spec_errors
 from faultlab_operator.scenario.resource import Scenario
@@ -63,11 +64,9 @@ async def refusals(services: Services, scenario: Scenario, seed: int) -> tuple[s
 async def _masked_values(services: Services, scenario: Scenario) -> str:
     """Names the fields that have a placeholder which none of the load's Secrets replaces."""
     load, supplied = scenario.spec.load, None
-    if load is not None and load.locustfile is not None and load.locustfile.secrets:
+    if load is not None and (own := load.own_code) is not None and own.secrets:
         with suppress(CannotStart):  # The load reports what is wrong with a Secret.
-            supplied = await supplied_variables(
-                services.kube, scenario.metadata.namespace, load.locustfile.secrets
-            )
+            supplied = await supplied_variables(services.kube, scenario.metadata.namespace, own.secrets)
     return await asyncio.to_thread(placeholder_problem, scenario.spec.wire(), from_secrets=supplied)
 
 
@@ -82,8 +81,17 @@ def unsupported_expectations(scenario: Scenario, cache: Cache | None = None) -> 
     kinds = [system.kind for system in systems_of(scenario)]
     expect, has_load = [each.entry() for each in scenario.spec.expectations], scenario.spec.load is not None
     errors = expectations.expectation_errors(expect, kinds, parts, has_load=has_load)
+    errors += client_errors(scenario.spec, _spec_under_load(scenario, cache))
     errors += period_errors(expect, len(scenario.spec.timeline))
     return [*errors, *steady_state_errors(scenario.spec, of_requests=loads_a_service(scenario, cache))]
+
+
+def _spec_under_load(scenario: Scenario, cache: Cache | None) -> Mapping[str, Any] | None:
+    key, own = loaded_system(scenario), own_systems(scenario)
+    if key in own:
+        return own[key].spec.wire()
+    found = cache.get(*key) if cache is not None and key is not None else None
+    return None if found is None else found.get("spec")
 
 
 def faults_without_targets(scenario: Scenario) -> list[str]:

@@ -304,7 +304,10 @@ class KubernetesWorld:
         log.info("history of %s collected: %d bytes", self._scenario.metadata.name, size)
         if self._scenario.spec.load is not None:
             name = load_name(self._scenario)
-            await keep_locust_files(self._services.loads, self._namespace, name, run.directory)
+            with_log = self._scenario.spec.load.client is not None
+            await keep_locust_files(
+                self._services.loads, self._namespace, name, run.directory, with_log=with_log
+            )
 
     def _judge(self, progress: Progress) -> None:
         if self._run.judge is not None:

@@ -9,6 +9,7 @@ from math import ceil
 from typing import Final
 
 from faultlab.contract.load import LoadStatus
+from faultlab.history.operations import READS
 from faultlab_operator.judge.availability import MINIMUM_WRITES_PER_S
 from faultlab_operator.judge.load_calibration import LATE_MS, MET, TOO_LATE
 from faultlab_operator.scenario.resource import ScenarioSpec
@@ -80,6 +81,8 @@ def _rate_with_enough_writes(spec: ScenarioSpec) -> float:
     """Below it no failover can be stated in milliseconds."""
     if spec.load is None:
         return 0.0
-    mix = spec.load.mix
-    writes = sum(weight for f, weight in mix if f != "read")
-    return round(ROOM_FOR_CHANCE * MINIMUM_WRITES_PER_S * (mix.read + writes) / writes, 3) if writes else 0.0
+    weights = spec.load.weights
+    writes = sum(weight for f, weight in weights.items() if f not in READS)
+    return (
+        round(ROOM_FOR_CHANCE * MINIMUM_WRITES_PER_S * sum(weights.values()) / writes, 3) if writes else 0.0
+    )

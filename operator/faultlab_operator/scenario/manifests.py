@@ -126,6 +126,8 @@ def load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
             }
         _add_system_secrets(spec["locustfile"], scenario)
         _add_endpoints(spec["locustfile"], scenario)
+    if load.client is not None:
+        _add_system_secrets(spec["client"], scenario)
     timeouts = timeouts_of(scenario.spec)
     annotations = None
     # A shorter `requestTimeout` changes nothing in the load.

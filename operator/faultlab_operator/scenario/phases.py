@@ -1,6 +1,8 @@
 """A scenario's phases as a pure state machine: progress and observations in, actions out.
 
-    Pending -> Deploy -> Healthy -> WarmUp -> Fault -> Heal -> Settle -> FinalRead -> Check -> Done
+    Pending -> Deploy -> Healthy -> Setup -> WarmUp -> Fault -> Heal -> Settle -> FinalRead -> Check -> Done
+
+Only a scenario with the user's own client has the phase Setup.
 
 Start-up, faults and settling share the scenario's `timeout`. Healing, the final read and the checks have
 limits of their own, because they must still happen after it. Whatever goes wrong before Heal leads to Heal,
@@ -22,6 +24,7 @@ from faultlab_operator.common.times import parse_time
 from faultlab_operator.scenario.load_calibration import lacks_baseline, reduced_rate, seems_behind
 from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.scenario.nemesis.plan import Drawn, Scripted, planned_faults, scripted_ms
+from faultlab_operator.scenario.own_client import has_client, repeated_reads_s
 from faultlab_operator.scenario.resource import ScenarioSpec
 from faultlab_operator.scenario.spec_patches import Changed, changes_of
 from faultlab_operator.scenario.steady.audits import audits_limit_s, awaits_recovery
@@ -204,11 +207,19 @@ def _deploy(context: _Context) -> Step:
 def _healthy(context: _Context) -> Step:
     unready = {key: each for key, each in context.seen.systems.items() if not each.ready}
     if not unready:
-        return context.on_to("WarmUp")
+        return context.on_to("Setup" if has_client(context.spec) else "WarmUp")
     if reason := hopeless_reason(context.seen):
         return context.break_off(reason)
     gone = [key for key, each in unready.items() if not each.exists and not each.external]
     return context.wait(*(ApplySystem(key) for key in gone))
+
+
+def _setup(context: _Context) -> Step:
+    """Starts the load, and waits while it sets the store up and tries the client."""
+    load = context.seen.load
+    if load.foreign or (load.status is not None and load.status.phase != "starting"):
+        return context.on_to("WarmUp")
+    return context.wait() if load.exists else context.wait(ApplyLoad())
 
 
 def _warm_up(context: _Context) -> Step:
@@ -480,6 +491,7 @@ def _final_read(context: _Context) -> Step:
     if seen.transferring:
         return context.wait(CollectHistory(context.progress))
     limit_s = FINAL_READ_TIMEOUT_S + _operations(seen) // SCANNED_PER_S + audits_limit_s(context.spec)
+    limit_s += repeated_reads_s(context.spec)
     late = () if elapsed_s <= limit_s else (f"the final read took longer than {limit_s:.0f} s",)
     if seen.history_collected:
         return context.on_to("Check", *late, *_unread(seen))
@@ -526,12 +538,13 @@ def cleans_up(spec: ScenarioSpec, verdict: Verdict | None) -> bool:
     return spec.cleanup == "always" or (spec.cleanup == "onPass" and verdict == "Pass")
 
 
-_BEFORE_HEAL = frozenset({"Deploy", "Healthy", "WarmUp", "Fault"})
+_BEFORE_HEAL = frozenset({"Deploy", "Healthy", "Setup", "WarmUp", "Fault"})
 
 _PHASES: dict[Phase, Callable[[_Context], Step]] = {
     "Pending": _pending,
     "Deploy": _deploy,
     "Healthy": _healthy,
+    "Setup": _setup,
     "WarmUp": _warm_up,
     "Fault": _fault,
     "Heal": _heal,

@@ -5,6 +5,7 @@ from typing import Annotated, ClassVar, Final, Literal
 
 from pydantic import Field
 
+from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.resource import Repeat
 from faultlab_operator.loads.resource import LoadTestSpec
@@ -32,7 +33,7 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.reference import SystemReference, kinds_of_systems
 
 PhaseName = Literal[
-    "Pending", "Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check", "Done"
+    "Pending", "Deploy", "Healthy", "Setup", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check", "Done"
 ]
 VerdictName = Literal["Pass", "Fail", "Inconclusive"]
 
@@ -258,7 +259,8 @@ class ScenarioSpec(Model):
     )
     expect: Annotated[list[Expectation], Field(min_length=1, max_length=16)] | None = Field(
         default=None,
-        description="What must hold for a Pass. Required, except for a service: by default at most 5% of its "
+        description="What must hold for a Pass. Required, except for your own client, whose workload has "
+        "default checks, and for a service: by default at most 5% of its "
         "requests may fail during the faults, and it must recover within 10s.",
     )
     alternatives: Annotated[list[Alternative], Field(max_length=MAX_ALTERNATIVES)] | None = Field(
@@ -400,7 +402,9 @@ class ScenarioSpec(Model):
 
     @property
     def expectations(self) -> list[Expectation]:
-        """`expect`, or a service's defaults."""
+        """`expect`, or the defaults of a client's workload or of a service."""
+        if self.expect is None and self.load is not None and self.load.workload is not None:
+            return [Expectation(check=name) for name in CLIENT_WORKLOADS[self.load.workload].checks]
         return self.expect or default_expectations(has_faults=bool(self.timeline or self.nemesis))
 
 

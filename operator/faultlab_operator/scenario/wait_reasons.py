@@ -30,7 +30,7 @@ def timeout_reason(spec: ScenarioSpec, phase: Phase, seen: Observation) -> str:
         return f"{', '.join(missing)} could not be created {within}"
     if phase == "Healthy" and waits_for(seen):
         return f"not healthy {within}: {waits_for(seen)}"
-    if phase == "WarmUp" and (seen.load.status is None or seen.load.status.phase == "starting"):
+    if phase in ("Setup", "WarmUp") and (seen.load.status is None or seen.load.status.phase == "starting"):
         return f"the load did not start {within}: {seen.load.complaint}".removesuffix(": ")
     if phase == "Fault" and seen.lagging:
         return f"the system did not recover {within}: {seen.lagging}"

@@ -12,6 +12,7 @@ Beside Locust's own routes on LOCUST_PORT, a load pod serves:
 - `GET /faultlab/history`: the history so far as NDJSON, time-ordered; complete once `finished`. Whatever
   changed the load while it ran is recorded in it as well, as an `info` of the process `nemesis` whose value
   is a `LoadChange`. A service's history ends with a report on its users: see `faultlab.contract.users`.
+- `GET /faultlab/log`: the masked log of a load with the user's own client; 404 for other loads.
 - `POST /faultlab/lab`, `GET /faultlab/timeline`: what the Faults tab of the page shows (`load_timeline`).
 """
 
@@ -198,6 +199,18 @@ class Locustfile(msgspec.Struct, frozen=True, rename="camel"):
     """The names of the files that were not sent: see `faultlab.contract.locustfile.left_behind`."""
 
 
+class OwnClient(msgspec.Struct, frozen=True, rename="camel"):
+    """The user's own client of a store: see `faultlab.contract.own_client`."""
+
+    code: Locustfile
+    """Its file travels as a Locust file does."""
+    workload: str
+    weights: dict[str, int] | None = None
+    """None for the workload's own mix, without the operations that the client has no method for."""
+    setup_timeout_ms: int = 60_000
+    final_read_timeout_ms: int = 30_000
+
+
 class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
     """The JSON file of `faultlab-load --config FILE`."""
 
@@ -253,12 +266,18 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """For SERVICE_PROTOCOLS. Without one each user asks for `/`, or connects and hangs up."""
     transactions: TransactionSettings | None = None
     # These are left out of the file unless they are set, because an earlier load refuses unknown fields.
+    client: OwnClient | msgspec.UnsetType = msgspec.UNSET
+    """For `speaks: client`. It replaces `mix`."""
     connection_probe: bool | msgspec.UnsetType = msgspec.UNSET
     """False turns off the probe of new connections: see `faultlab.contract.connections`."""
     reconnect_every_ms: int | msgspec.UnsetType = msgspec.UNSET
     """For a service: the age at which Locust's HTTP clients replace a connection."""
     timeouts: Timeouts | msgspec.UnsetType = msgspec.UNSET
     """Those of the Scenario, if it sets any that concern the load."""
+
+    @property
+    def own_client(self) -> OwnClient | None:
+        return self.client if isinstance(self.client, OwnClient) else None
 
     @property
     def longest_operation_s(self) -> float:
@@ -416,6 +435,8 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """Whether the Locust file may have an audit, for which the service should first recover."""
     secret_settings: tuple[str, ...] | None = None
     """The names of the locustfile's options with `is_secret=True`; None without a locustfile."""
+    leaders: dict[str, str | None] | None = None
+    """By member: whom the `leader` of the user's client names there. None without that method."""
 
 
 def percentile(sorted_values: list[float], fraction: float) -> float | None:

@@ -18,7 +18,7 @@ from faultlab.contract.power_failure import PowerFailure
 from faultlab.contract.replacement import Replacement
 
 Phase = Literal[
-    "Pending", "Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check", "Done"
+    "Pending", "Deploy", "Healthy", "Setup", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check", "Done"
 ]
 Verdict = Literal["Pass", "Fail", "Inconclusive"]
 

@@ -24,8 +24,8 @@ NEMESIS = "nemesis"
 """The process that breaks things, as Jepsen calls it. It is no client, whatever it does."""
 
 
-READS = frozenset({"read", "get"})
-"""The read-only operations. All others may change state."""
+READS = frozenset({"read", "get", "poll", "dequeue"})
+"""The operations that store nothing. All others count as writes."""
 
 REQUEST = "request"
 """The `f` of a request to a service. Its key is the endpoint, and its result the status code."""

@@ -297,6 +297,7 @@ class Coordinator(Generic[WorkerT]):
             longest_wait_ms=max((report.longest_wait_ms for report in reports), default=0.0),
             oldest_request_ms=max((report.oldest_request_ms for report in reports), default=0.0),
             addresses=self._addresses,
+            leaders=next((report.leaders for report in reports if report.leaders is not None), None),
         )
 
     def ticks(self) -> list[Tick]:

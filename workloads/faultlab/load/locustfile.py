@@ -16,6 +16,8 @@ from faultlab.contract.load import LoadConfig
 from faultlab.load.client import Client
 from faultlab.load.coordinator import Coordinator
 from faultlab.load.dialects import DIALECTS
+from faultlab.load.own_client.log import keep_log
+from faultlab.load.own_client.worker import OwnClientWorker
 from faultlab.load.routes import add_routes
 from faultlab.load.stats.successes import EVERY_S, Successes
 from faultlab.load.worker import Worker
@@ -29,11 +31,12 @@ PAUSE_AFTER_FAILURE_S = 0.05
 
 TURN_S = 0.25
 """The longest time before a user notices that it should stop."""
-PROTOCOL = DIALECTS[CONFIG.speaks].protocol
+PROTOCOL = DIALECTS[CONFIG.speaks].protocol if CONFIG.own_client is None else "client"
 
 
 def _new_worker(number: int) -> Worker:
-    return Worker(
+    kind = Worker if CONFIG.own_client is None else OwnClientWorker
+    return kind(
         CONFIG,
         number=number,
         workers=CONFIG.workers,
@@ -100,6 +103,8 @@ def _on_init(environment: Environment, **_: Any) -> None:
     global successes
     successes = Successes(environment.stats, PROTOCOL, time.time)
     gevent.spawn(_flush_successes)
+    if CONFIG.own_client is not None:
+        keep_log(Path(CONFIG.data_dir), environment.web_ui)
     coordinator.attach(environment)
     add_routes(coordinator, environment)
 

@@ -12,9 +12,11 @@ import msgspec
 
 from faultlab.contract.addresses import ALL_ADDRESSES, bare_host
 from faultlab.contract.load import MOST_NEW_KEYS, SERVICE_PROTOCOLS, Keys, LoadConfig
+from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab.load import dialects, plan
 from faultlab.load.login import read_login
+from faultlab.load.own_client import preparation as own_client
 from faultlab.load.service import settings
 from faultlab.load.service.errors import Unusable
 from faultlab.load.service.masking import SECRETS, mask_output, placeholder_problem
@@ -54,6 +56,8 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
             root, host = working_copy(config.locustfile, data_dir).root, settings.host_of(config)
             SECRETS.learn_configuration(config.locustfile, host, root, config_file(data_dir))
             mask_output()
+    if config.own_client is not None:
+        own_client.prepare(config.own_client, Path(config.data_dir))
     os.environ["FAULTLAB_LOAD_START_NS"] = str(time.monotonic_ns())
     sys.argv = ["locust", *_locust_arguments(config, options)]
     # Locust's warnings about its own imports would precede the reason why a Locust file cannot start.
@@ -101,6 +105,8 @@ def problem_of(config: LoadConfig) -> str | None:
     rate = config.arrival.operations_per_second
     if config.arrival.mode == "constantRate" and (rate is None or rate <= 0):
         return "arrival: constantRate needs operationsPerSecond above 0"
+    if config.own_client is not None or config.speaks == SPEAKS:
+        return plan.problem_of(config.shape, config.stop) or own_client.problem_of(config)
     of_service = config.speaks in SERVICE_PROTOCOLS or config.locustfile is not None
     if not of_service and config.reconnect_every_ms is not msgspec.UNSET:
         return f"reconnectEvery: only for a service, and this system speaks {config.speaks}; leave it out"

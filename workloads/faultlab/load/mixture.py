@@ -4,17 +4,26 @@ What can be drawn is in the table of workloads; nothing here knows an operation 
 """
 
 import random
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
 from itertools import accumulate
 
 import msgspec
 
 from faultlab.contract.load import Keys, Mix, TransactionSettings
 from faultlab.history.events import Event
+from faultlab.history.operations import READS
 from faultlab.load.distributions import DISTRIBUTIONS
 from faultlab.load.weighted_choice import chooser
 from faultlab.load.workloads import WORKLOADS
-from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, Keyspace, Workload
+from faultlab.load.workloads.contract import (
+    READ,
+    Answer,
+    Channel,
+    Invocation,
+    Keyspace,
+    SoleWorkload,
+    Workload,
+)
 from faultlab.load.workloads.list_transactions import ListTransactions
 
 
@@ -26,7 +35,7 @@ class Mixture:
 
     def __init__(
         self,
-        mix: Mix,
+        mix: Mix | Mapping[str, int],
         keys: Keys,
         *,
         seed: int,
@@ -34,8 +43,11 @@ class Mixture:
         workers: int = 1,
         prefix: str = "",
         transactions: TransactionSettings | None = None,
+        sole: Callable[[Keyspace, random.Random], SoleWorkload] | None = None,
+        numbers_from: int | None = None,
     ) -> None:
-        """With `transactions`, every operation is a transaction on lists."""
+        """With `transactions`, every operation is a transaction on lists. With `sole`, every operation is
+        that workload's, and `mix` has their weights by name. For `numbers_from` see `Keyspace`."""
         self._random = random.Random(seed * 1_000_003 + worker)
         keyspace = Keyspace(
             keys.count,
@@ -45,20 +57,24 @@ class Mixture:
             value_bytes=keys.value_bytes,
             hot_items=keys.hot_items,
             number_last=keys.distribution == "sequential",
+            numbers_from=numbers_from,
         )
-        weights: dict[str, int] = msgspec.structs.asdict(mix)
+        weights: Mapping[str, int] = msgspec.structs.asdict(mix) if isinstance(mix, Mix) else mix
         self._workloads: dict[str, Workload] = {name: make(keyspace) for name, make in WORKLOADS.items()}
         # What has no weight is never drawn, so a workload at the table's end leaves old seeds as they were.
         self._changes = {f: each for each in self._workloads.values() for f in each.changes}
-        kinds = (READ, *self._changes)
+        kinds = tuple(weights) if sole else (READ, *self._changes)
         self._choose = chooser(self._random, kinds, list(accumulate(weights[f] for f in kinds)))
-        shares = {name: sum(weights[f] for f in each.changes) for name, each in self._workloads.items()}
+        shares = {
+            name: sum(weights.get(f, 0) for f in each.changes) for name, each in self._workloads.items()
+        }
         self._mixed = [self._workloads[name] for name, share in shares.items() if share]
         self._shares = [share for share in shares.values() if share]
         if not self._mixed:
             self._mixed = list(self._workloads.values())[:1]
         self._keys = DISTRIBUTIONS[keys.distribution](keys, self._random, worker, workers)
         self._on_lists = ListTransactions(keyspace, transactions, self._random) if transactions else None
+        self._sole: SoleWorkload | None = sole(keyspace, self._random) if sole else self._on_lists
         self.ever_new = keys.distribution == "sequential" or transactions is not None
         """Whether most keys may never have come to be by the end: then `last` would read them in vain."""
 
@@ -70,8 +86,8 @@ class Mixture:
         """Draws the operation at `at_s` after the load's start. It depends only on the seed, earlier outcomes
         and, for a moving hot spot, the time."""
         f = self._choose()
-        number = self._keys.next(reads=f == READ, at_s=at_s)
-        workload = self._on_lists or (self._changes[f] if f != READ else self._read())
+        number = self._keys.next(reads=f in READS, at_s=at_s)
+        workload = self._sole or (self._changes[f] if f != READ else self._read())
         return workload.draw(f, number)
 
     def last(self) -> list[Invocation]:
@@ -81,7 +97,7 @@ class Mixture:
     def last_of(self, history: Iterable[Event]) -> list[Invocation]:
         """The final read of just those keys that a history may have changed, in their order."""
         changed = {
-            event.key: (self._on_lists or self._changes[event.f]).type
+            event.key: (self._sole or self._changes[event.f]).type
             for event in history
             if event.type == "invoke" and event.f in self._changes and event.key is not None
         }
@@ -89,7 +105,7 @@ class Mixture:
 
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
         """Sends the operation once through its workload."""
-        return (self._on_lists or self._workloads[operation.type]).perform(channel, operation, timeout_s)
+        return (self._sole or self._workloads[operation.type]).perform(channel, operation, timeout_s)
 
     def _read(self) -> Workload:
         if len(self._mixed) == 1:

@@ -112,7 +112,7 @@ class Recorder:
             if session != process:
                 event.session = session
             if operation.type not in INFERRED_TYPES:
-                event.model = MODELS[operation.type]
+                event.model = MODELS.get(operation.type)
             self._file.write(encode_event(event) + b"\n")
         return now_ns
 

@@ -40,6 +40,7 @@ class WorkerReport(msgspec.Struct):
     stalls: list[LoadChange] = []
     """For a load on a service: when this process stood still."""
     saw_long_fork: bool = False
+    leaders: dict[str, str | None] | None = None
     pid: int = msgspec.field(default_factory=os.getpid)
 
 
@@ -63,6 +64,7 @@ def report_of(worker: BaseWorker) -> WorkerReport:
         longest_wait_ms=worker.longest_wait_ms(),
         oldest_request_ms=worker.oldest_request_ms(),
         saw_long_fork=worker.saw_long_fork(),
+        leaders=worker.leaders(),
     )
 
 

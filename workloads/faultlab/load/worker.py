@@ -2,7 +2,7 @@
 
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import chain
 from typing import Literal
 
@@ -10,11 +10,12 @@ import msgspec
 
 from faultlab.contract.load import LoadConfig, LoadPace, LoadWindow
 from faultlab.contract.member import PeerAddress
+from faultlab.history.events import Event
 from faultlab.history.reading import read_events
 from faultlab.load.client import Client, OperationResult
 from faultlab.load.dialects import DIALECTS
 from faultlab.load.dialects.addresses import following
-from faultlab.load.dialects.contract import Connect, Router
+from faultlab.load.dialects.contract import Connect, Dialect, Router
 from faultlab.load.dialects.fixed_map import FixedMap
 from faultlab.load.final_read import FinalRead, Together, one_by_one
 from faultlab.load.login import read_login
@@ -94,6 +95,10 @@ class BaseWorker(ABC):
         """See `Stop.long_fork`."""
         return False
 
+    def leaders(self) -> dict[str, str | None] | None:
+        """See `LoadStatus.leaders`."""
+        return None
+
     def window(self) -> LoadWindow:
         return self.recorder.window()
 
@@ -133,13 +138,15 @@ class Worker(BaseWorker):
         clock: Callable[[], int] = time.monotonic_ns,
         connect: Connect | None = None,
         together: Together = one_by_one,
+        dialect: Dialect | None = None,
     ) -> None:
         """`clock` counts the time of `sleep`, in nanoseconds; `connect` overrides the dialect's connector;
-        `together` runs the readers of the final read. Raises OSError where the login cannot be read."""
+        `together` runs the readers of the final read. `dialect` is for one that is not in the table.
+        Raises OSError where the login cannot be read."""
         path = history_path(config.data_dir, number) if config.record else None
         recorder = Recorder(path, worker=number, start_ns=start_ns, clock=clock)
         super().__init__(config, recorder, workers=workers, sleep=sleep, clock=clock)
-        self._dialect = DIALECTS[config.speaks]
+        self._dialect = dialect or DIALECTS[config.speaks]
         self._login = read_login(config)
         connect = connect or self._dialect.connect(config, self._login)
         self._connect: Connect = following(ProtocolCheck(connect, self.give_up, clock).connect)
@@ -220,7 +227,9 @@ class Worker(BaseWorker):
         members = self._config.members
         return members[(place * max(self._config.workers, 1) + self._number) % len(members)]
 
-    def _client(self, member: PeerAddress, *, roam: bool = False, fixed_map: bool = False) -> Client:
+    def _client(
+        self, member: PeerAddress, *, roam: bool = False, fixed_map: bool = False, timeout_s: float = 0.0
+    ) -> Client:
         config, dialect = self._config, self._dialect
         again = config.retries and not fixed_map and (dialect.sessions or dialect.sent_again)
         guide = dialect.guide(config, self._connect) if dialect.guide else None
@@ -229,7 +238,7 @@ class Worker(BaseWorker):
             member,
             self.recorder,
             self._mixture,
-            timeout_s=self._timeout_s,
+            timeout_s=timeout_s or self._timeout_s,
             members=config.members,
             retry_limit_s=config.retry_limit_ms / 1000 if again else 0.0,
             sessions=config.sessions and dialect.sessions,
@@ -242,6 +251,12 @@ class Worker(BaseWorker):
             clock=self._clock,
         )
 
+    def _events_so_far(self) -> Iterator[Event]:
+        """The histories of all workers, one after another."""
+        config = self._config
+        parts = (history_path(config.data_dir, worker) for worker in range(config.workers))
+        return chain.from_iterable(read_events(part) for part in parts if part.exists())
+
     def _final_read(self) -> None:
         transactions = self._config.transactions
         if self._config.reads != "linearizable" or (transactions and transactions.read_everywhere):
@@ -250,11 +265,7 @@ class Worker(BaseWorker):
             config = msgspec.structs.replace(self._config, reads="linearizable", transactions=transactions)
             self._connect = following(self._dialect.connect(config, self._login))
         mixture, config = self._mixture, self._config
-        if mixture.ever_new:
-            parts = (history_path(config.data_dir, worker) for worker in range(config.workers))
-            reads = mixture.last_of(chain.from_iterable(read_events(part) for part in parts if part.exists()))
-        else:
-            reads = mixture.last()
+        reads = mixture.last_of(self._events_so_far()) if mixture.ever_new else mixture.last()
         if config.quiet_ms:
             self._sleep(config.quiet_ms / 1000)
         last = FinalRead(

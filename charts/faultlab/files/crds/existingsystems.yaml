@@ -100,13 +100,15 @@ spec:
                 description: 'redis: redis-server and what is compatible with it: a primary with its replicas,
                   or a cluster. etcd: version 3.4 or later. postgres: a primary with its streaming replicas.
                   http, tcp: any service; its members are all pods that faults may hit, such as web servers,
-                  database and cache.'
+                  database and cache. client: any other store or queue, for which a load brings your own
+                  client.'
                 enum:
                 - redis
                 - etcd
                 - postgres
                 - http
                 - tcp
+                - client
                 type: string
               service:
                 description: 'For http and tcp: where the load sends its requests.'
@@ -133,7 +135,7 @@ spec:
                 minimum: 1
                 type: integer
                 description: The pods' port for clients; when left out 6379 for redis, 2379 for etcd and
-                  5432 for postgres.
+                  5432 for postgres. Required for client.
                 format: int64
               database:
                 maxLength: 63
@@ -212,6 +214,9 @@ spec:
             - message: 'port, leader and credentials are for stores: leave them out, and write the Service''s
                 port in service.port'
               rule: '!has(self.service) || !(has(self.port) || has(self.leader) || has(self.credentials))'
+            - message: 'speaks: client needs the pods'' port, and leaves TLS to your client: write for
+                example port: 4222, and leave tls out'
+              rule: self.speaks != 'client' || (has(self.port) && !has(self.tls))
             - message: 'database is for speaks: postgres: leave it out'
               rule: '!has(self.database) || self.speaks == ''postgres'''
           status:

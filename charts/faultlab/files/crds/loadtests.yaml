@@ -225,6 +225,183 @@ spec:
                     put it among the files, or use `faultlab run --locustfile FILE`'
                   rule: 'has(self.inline) ? !has(self.configMap) : (has(self.configMap) || has(self.files)
                     || has(self.packedFiles))'
+              client:
+                description: 'For a system that speaks client: a Python file with your class `Client`,
+                  which has the methods of
+
+                  the load''s `workload`. `faultlab run --client FILE` fills in the files.'
+                properties:
+                  inline:
+                    maxLength: 131072
+                    minLength: 1
+                    type: string
+                    description: The file's text.
+                  configMap:
+                    description: One key of a ConfigMap. Its other keys lie beside the file, as modules
+                      and as data.
+                    properties:
+                      name:
+                        description: A ConfigMap in this namespace.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: write the name of a ConfigMap in this namespace, such as shop-load
+                          rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                      key:
+                        default: client.py
+                        description: The key with the class Client.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: write a key of the ConfigMap, such as locustfile.py
+                          rule: self.matches('^[A-Za-z0-9_][-A-Za-z0-9_.]*$')
+                    required:
+                    - name
+                    type: object
+                  files:
+                    additionalProperties:
+                      maxLength: 786432
+                      type: string
+                    maxProperties: 1000
+                    type: object
+                    description: 'Text files by path, such as modules. With packedFiles: 1,000 files,
+                      768 KiB packed and 32 MiB unpacked.'
+                  packedFiles:
+                    additionalProperties:
+                      maxLength: 786432
+                      type: string
+                    maxProperties: 1000
+                    type: object
+                    description: Binary and large files by path, each as `gzip < FILE | base64` prints
+                      it.
+                  path:
+                    maxLength: 255
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a path within the load's folder, such as load/shop.py
+                      rule: self.matches('^[^/\\n][^\\n]*$')
+                    description: The client's path among the files; client.py when left out. Its text
+                      is inline, or else one of them.
+                  workingDirectory:
+                    maxLength: 255
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a path within the load's folder, such as load/shop.py
+                      rule: self.matches('^[^/\\n][^\\n]*$')
+                    description: The folder among the files in which it runs; their root when left out.
+                  requirements:
+                    items:
+                      maxLength: 200
+                      type: string
+                      x-kubernetes-validations:
+                      - message: write a package as pip names it, such as faker or faker==37.1.0
+                        rule: self.matches('^[A-Za-z0-9][^@\\n]*$')
+                    maxItems: 64
+                    type: array
+                    description: The packages that it imports, such as the store's driver. pip installs
+                      them before the load starts, unless the image has them all.
+                  env:
+                    additionalProperties:
+                      maxLength: 4096
+                      type: string
+                    maxProperties: 64
+                    type: object
+                    description: Environment variables, as plain values by name.
+                  secrets:
+                    items:
+                      description: A Secret whose keys become variables, or one of its keys.
+                      properties:
+                        name:
+                          description: 'A Secret in this namespace with the label `faultlab.dev/load:
+                            enabled`.'
+                          maxLength: 253
+                          type: string
+                          x-kubernetes-validations:
+                          - message: write the name of a Secret in this namespace, such as demo-users
+                            rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                        key:
+                          maxLength: 253
+                          type: string
+                          x-kubernetes-validations:
+                          - message: write a key of the Secret, such as token
+                            rule: self.matches('^[-._a-zA-Z0-9]+$')
+                          description: The key to take; all keys when left out.
+                        variable:
+                          maxLength: 128
+                          type: string
+                          x-kubernetes-validations:
+                          - message: write a variable's name, such as API_TOKEN
+                            rule: self.matches('^[A-Za-z_][A-Za-z0-9_]*$')
+                          description: The name of that key's variable; the key's own name when left out.
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'a variable takes one key of the Secret: write key too'
+                        rule: has(self.key) || !has(self.variable)
+                    maxItems: 32
+                    type: array
+                    description: Environment variables from Secrets, read once when the load starts. They
+                      win over env, and `PIP_INDEX_URL` replaces indexUrl.
+                  indexUrl:
+                    maxLength: 512
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a URL such as https://pypi.example.com/simple
+                      rule: self.matches('^https?://[^ \\n]+$')
+                    description: The package index; PyPI when left out.
+                  image:
+                    maxLength: 512
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'write an image as REPOSITORY:TAG or REPOSITORY@sha256:DIGEST: example.com/lab:1.0'
+                      rule: self.matches('^([a-zA-Z0-9.-]+(:[0-9]+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[A-Za-z0-9_][A-Za-z0-9._-]{0,127})?(@sha256:[a-f0-9]{64})?$')
+                    description: 'The load pod''s image: one that you built FROM the lab''s, with your
+                      packages.'
+                  setupTimeout:
+                    default: 1m
+                    description: How long `setup` and a first write and read are repeated before the load
+                      fails.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                      rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                  finalReadTimeout:
+                    default: 30s
+                    description: How long the final reads are repeated while an acknowledged write is
+                      missing.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                      rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                type: object
+                x-kubernetes-validations:
+                - message: 'a client has one source: use `faultlab run --client FILE`, or write either
+                    inline or configMap: {name: NAME}, or put it among the files'
+                  rule: 'has(self.inline) ? !has(self.configMap) : (has(self.configMap) || has(self.files)
+                    || has(self.packedFiles))'
+                - message: 'setupTimeout must be at least 1s and at most 10m: write for example setupTimeout:
+                    1m'
+                  rule: '!self.setupTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') ||
+                    (duration(self.setupTimeout) >= duration(''1s'') && duration(self.setupTimeout) <=
+                    duration(''10m''))'
+                - message: 'finalReadTimeout must be at least 1s and at most 10m: write for example finalReadTimeout:
+                    1m'
+                  rule: '!self.finalReadTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
+                    || (duration(self.finalReadTimeout) >= duration(''1s'') && duration(self.finalReadTimeout)
+                    <= duration(''10m''))'
+              workload:
+                enum:
+                - set
+                - register
+                - queue
+                - log
+                - list-append
+                type: string
+                description: 'For your own client: its operations and their checks. Without a `mix`, the
+                  workload''s own applies.'
               users:
                 default: 20
                 description: Concurrent clients. User i is pinned to member i modulo their number, so
@@ -348,12 +525,43 @@ spec:
                     minimum: 0
                     type: integer
                     format: int64
+                  add:
+                    maximum: 1000
+                    minimum: 0
+                    type: integer
+                    description: 'For the workload set: adds a value. 98 when left out.'
+                    format: int64
+                  enqueue:
+                    maximum: 1000
+                    minimum: 0
+                    type: integer
+                    description: 'For the workload queue: publishes a message. 55 when left out.'
+                    format: int64
+                  dequeue:
+                    maximum: 1000
+                    minimum: 0
+                    type: integer
+                    description: 'For the workload queue: takes a message. 45 when left out.'
+                    format: int64
+                  send:
+                    maximum: 1000
+                    minimum: 0
+                    type: integer
+                    description: 'For the workload log: appends a message. 70 when left out.'
+                    format: int64
+                  poll:
+                    maximum: 1000
+                    minimum: 0
+                    type: integer
+                    description: 'For the workload log: reads from an offset on. 30 when left out.'
+                    format: int64
                 type: object
                 x-kubernetes-validations:
                 - message: 'a mix of nothing is no load: write for example mix: {read: 50, write: 35,
                     cas: 15}'
                   rule: self.read + self.write + self.cas + self.append + self.incr + self.propose + self.delete
-                    + self.update + self.txn + self.order + self.cancel > 0
+                    + self.update + self.txn + self.order + self.cancel > 0 || has(self.add) || has(self.enqueue)
+                    || has(self.send)
                 default:
                   read: 50
                   write: 50
@@ -562,8 +770,8 @@ spec:
                 type: string
               clientAuth:
                 description: 'The clients'' login, if the system requires one; defaults to the user that
-                  the system names, if any. A locustfile gets it as `FAULTLAB_USERNAME` and `FAULTLAB_PASSWORD`,
-                  if the Secret has the label `faultlab.dev/load: enabled`.'
+                  the system names, if any. A locustfile or a client gets it as `FAULTLAB_USERNAME` and
+                  `FAULTLAB_PASSWORD`, if the Secret has the label `faultlab.dev/load: enabled`.'
                 properties:
                   secretName:
                     description: A Secret in this namespace with the keys `username` and `password`, such
@@ -811,6 +1019,25 @@ spec:
               rule: '!has(self.transactions) || !self.transactions.pause.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                 || !self.operationTimeout.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'') || duration(self.transactions.pause)
                 < duration(self.operationTimeout)'
+            - message: 'a workload needs a client: use `faultlab run --client FILE`, or write client:
+                {inline: CODE}'
+              rule: '!has(self.workload) || has(self.client)'
+            - message: 'a client needs a workload: write workload: with one of set, register, queue, log,
+                list-append'
+              rule: '!has(self.client) || has(self.workload)'
+            - message: 'locustfile, transactions, fixedMap, keys.valueBytes, retries and sessions do not
+                apply to your own client: leave them out'
+              rule: '!has(self.client) || !(has(self.locustfile) || has(self.transactions) || has(self.fixedMap)
+                || has(self.keys.valueBytes) || !self.retries || !self.sessions)'
+            - message: 'the mix has an operation of another workload: write add, read for set; read, write,
+                cas for register; enqueue, dequeue for queue; send, poll for log; txn, read for list-append'
+              rule: (!has(self.mix.add) || (has(self.workload) && self.workload == 'set')) && (!has(self.mix.enqueue)
+                || (has(self.workload) && self.workload == 'queue')) && (!has(self.mix.dequeue) || (has(self.workload)
+                && self.workload == 'queue')) && (!has(self.mix.send) || (has(self.workload) && self.workload
+                == 'log')) && (!has(self.mix.poll) || (has(self.workload) && self.workload == 'log'))
+                && (!has(self.workload) || (self.mix.append + self.mix.incr + self.mix.propose + self.mix.delete
+                + self.mix.update + self.mix.order + self.mix.cancel == 0 && (self.mix.cas == 0 || self.workload
+                == 'register') && (self.mix.txn == 0 || self.workload == 'list-append')))
           status:
             description: What the load pod reports.
             properties:
@@ -961,6 +1188,14 @@ spec:
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.locustfile) == has(oldSelf.spec.locustfile)
             && (!has(self.spec.locustfile) || self.spec.locustfile == oldSelf.spec.locustfile))'
           message: 'spec.locustfile is fixed once the load has begun: write it as it was, or delete the
+            LoadTest and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.client) == has(oldSelf.spec.client)
+            && (!has(self.spec.client) || self.spec.client == oldSelf.spec.client))'
+          message: 'spec.client is fixed once the load has begun: write it as it was, or delete the LoadTest
+            and apply it again; users and arrival can be changed while it runs'
+        - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || (has(self.spec.workload) == has(oldSelf.spec.workload)
+            && (!has(self.spec.workload) || self.spec.workload == oldSelf.spec.workload))'
+          message: 'spec.workload is fixed once the load has begun: write it as it was, or delete the
             LoadTest and apply it again; users and arrival can be changed while it runs'
         - rule: '!(has(oldSelf.status) && has(oldSelf.status.pod)) || self.spec.workers == oldSelf.spec.workers'
           message: 'spec.workers is fixed once the load has begun: write it as it was, or delete the LoadTest

@@ -1,12 +1,13 @@
 """Gets a container's image, and reports it with the kubelet's Events."""
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from faultlab_embedded.images.client import ImageClient
-from faultlab_embedded.images.errors import UnknownImage
+from faultlab_embedded.images.errors import ImageError, UnknownImage
 from faultlab_embedded.images.image import Image
+from faultlab_embedded.images.requirements import INSTALLED, NOT_INSTALLED, Wanted, wanted_by
 from faultlab_embedded.node.images import ImageTable, environment_image
 
 Event = Callable[[str, str], None]
@@ -20,8 +21,11 @@ class Puller:
         self._fixed = fixed
         self._client = client
 
-    async def pull(self, name: str, volumes: Sequence[str], event: Event) -> Image:
-        """Returns the image for a container that will write to `volumes`. Raises ImageError."""
+    async def pull(
+        self, name: str, volumes: Sequence[str], event: Event, env: Mapping[str, str] | None = None
+    ) -> Image:
+        """Returns the image for a container that will write to `volumes`, with the packages that its `env`
+        asks for. Raises ImageError."""
         began, pulled = time.monotonic(), False
 
         def on_pulling() -> None:
@@ -30,6 +34,8 @@ class Puller:
             event("Pulling", f'Pulling image "{name}"')
 
         image = await self._find(name, volumes, on_pulling)
+        if self._client is not None and (wanted := wanted_by(image.installer, env or {})):
+            image = await _with_packages(self._client, image, wanted, on_pulling)
         message = f'Container image "{name}" already present on machine'
         if pulled:
             message = f'Successfully pulled image "{name}" in {time.monotonic() - began:.3f}s'
@@ -54,3 +60,19 @@ class Puller:
         return replace(
             image, path=image.path + tools.path, keep_visible=image.keep_visible + tools.keep_visible
         )
+
+
+async def _with_packages(
+    client: ImageClient, image: Image, wanted: Wanted, on_pulling: Callable[[], None]
+) -> Image:
+    """The container starts without them too: its index may be inside the world, where only it can ask."""
+    try:
+        folder = await client.install(wanted, on_pulling)
+    except ImageError as error:
+        return replace(image, env={**image.env, NOT_INSTALLED: str(error)})
+    return replace(
+        image,
+        env={**image.env, INSTALLED: folder},
+        keep_visible=(*image.keep_visible, folder),
+        more_cache_entries=(*image.more_cache_entries, folder),
+    )

@@ -14,6 +14,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from faultlab.contract.lesson import Figure
+from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
 from faultlab.history.totals import totals
@@ -25,6 +26,7 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import MAX_SHOWN, Covered, Kept, Staleness
 from faultlab_operator.judge.lost_writes.key_types import StaleRead
 from faultlab_operator.judge.lost_writes.losses import Losses
+from faultlab_operator.judge.own_client.workloads import COLLECTIONS
 from faultlab_operator.systems.damage import counted_damage
 
 NOT_SEEN_AGAIN: Final = "notSeenAgain"
@@ -33,6 +35,10 @@ _REVEAL: Final = (
     "use a load that overwrites nothing, such as mix: {read: 20, write: 0, append: 80}, or for a store "
     "without lists keys: {distribution: sequential, count: 20000}"
 )
+_REVEAL_WITH_A_CLIENT: Final = {
+    **dict.fromkeys(CLIENT_WORKLOADS, "give writes more weight in the mix"),
+    "register": "use the workload set, which overwrites nothing",
+}
 
 
 @dataclass
@@ -55,6 +61,9 @@ class DurabilityChecks:
         if self.lost.total:
             evidence, damage = self._evidence(kept), self.lost.damage()
             return replace(record, result="fail", message=self.losses(), evidence=evidence, damage=damage)
+        if kept.excused:
+            held = f"{_excused(kept.excused)} missing, and no other"
+            return replace(record, message=held, held="nothing was provably lost")
         if not kept.covered:
             return record
         message += f"; {_missed(kept.covered)}, which looks the same whether a copy lagged or lost it"
@@ -80,17 +89,22 @@ class DurabilityChecks:
                 f"{names(self.run.rivals)} each claimed to be the leader during the final reads, so "
                 "nobody can tell whose data will survive: set a longer settle"
             )
+        if kept.undecided:
+            return kept.undecided
+        reveal = _REVEAL_WITH_A_CLIENT.get(self.run.record.workload, _REVEAL)
         if kept.unread:
             return f"{counted(kept.unread, 'acknowledged write')} cannot be judged: nobody read them later"
         if not kept.judged:
             return "no write was acknowledged on a key that can be judged"
         if kept.covered and not self.run.record.copies_may_lag:
-            return f"{_missed(kept.covered)}, so it was either lost or the read was stale: {_REVEAL}"
+            return f"{_missed(kept.covered)}, so it was either lost or the read was stale: {reveal}"
         untested = [name for name, moment in self.run.moments.items() if moment not in kept.tested]
+        if untested and self.run.record.workload in COLLECTIONS:
+            return f"a loss could not have shown: the store held nothing during {names(untested)}: {reveal}"
         if untested:
             return (
                 f"a loss could not have shown: no write from before {names(untested)} was read afterwards "
-                f"before another replaced it: {_REVEAL}"
+                f"before another replaced it: {reveal}"
             )
         return ""
 
@@ -133,6 +147,8 @@ class DurabilityChecks:
             text.append(_covered(self.run.covered_losses, besides=bool(kept.gone)))
         if dropped := len(self.run.dropped):
             text.append(f"{dropped:,} more {'was' if dropped == 1 else 'were'} dropped on arrival")
+        if kept.gone and kept.excused:
+            text.append(f"{_excused(kept.excused)} missing too")
         if kept.uncounted:
             increments = counted(kept.uncounted, "acknowledged increment")
             text.append(f"{increments} of counters {_are(kept.uncounted)} gone")
@@ -170,6 +186,10 @@ class DurabilityChecks:
 
 def _stale_evidence(found: StaleRead) -> dict[str, Any]:
     return {**as_evidence(found.read), "newer": as_evidence(found.newer)}
+
+
+def _excused(count: int) -> str:
+    return f"{counted(count, 'message')} that dequeues with an unknown outcome may have taken {_are(count)}"
 
 
 def _are(count: int) -> str:

@@ -14,6 +14,7 @@ from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Measure
 from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD, EventOrders
 from faultlab_operator.judge.checks.consistency import run_consistency_check
+from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, run_content_check
 from faultlab_operator.judge.checks.isolation import ISOLATION, run_isolation_check
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS, run_level_check
 from faultlab_operator.judge.checks.of_systems import run_system_check
@@ -91,6 +92,10 @@ def _isolated(name: str, _entry: ExpectEntry, findings: Findings) -> CheckRecord
 
 def _at_level(name: str, _entry: ExpectEntry, findings: Findings) -> CheckRecord:
     return run_level_check(findings.measured.run, findings.deadline, findings.measured.gap_ns, name)
+
+
+def _of_contents(name: str, _entry: ExpectEntry, findings: Findings) -> CheckRecord:
+    return run_content_check(findings.measured.run, findings.measured.gap_ns, name)
 
 
 def _own_check(name: str, _entry: ExpectEntry, findings: Findings) -> CheckRecord:
@@ -248,6 +253,10 @@ _DECLARED: Final = (
     _model("readCommitted", "only committed data was read", "a read contradicts the order of commits"),
     *(check.decided(Expected(partial(_at_level, name), safety=True)) for name, check in LEVEL_CHECKS.items()),
     *(check.decided(Expected(partial(_isolated, name), safety=True)) for name, check in ISOLATION.items()),
+    *(
+        check.decided(Expected(partial(_of_contents, name), safety=True))
+        for name, check in CONTENT_CHECKS.items()
+    ),
     Check(
         name=WALL_CLOCK_ORDER,
         question="Do the members' timestamps put every event after those that happened before it?",

@@ -8,6 +8,7 @@ import msgspec
 
 from faultlab.checker.consistency.steps import describe
 from faultlab.checker.isolation import LEVELS, as_dependencies, check_isolation, explain
+from faultlab.checker.isolation.levels import Rule
 from faultlab.contract.load import LIST_APPEND
 from faultlab.contract.run import CheckRecord
 from faultlab.history.events import HistoryError
@@ -21,21 +22,33 @@ from faultlab_operator.systems.damage import counted_damage
 
 _SHARE_OF_TIME: Final = 0.5
 
+_WORDS: Final = {
+    "snapshotIsolation": "snapshot isolation",
+    "serializable": "serializability",
+    "strictSerializable": "strict serializability",
+    "readUncommitted": "read uncommitted",
+    "strongSessionReadUncommitted": "strong session read uncommitted",
+    "strongSessionReadCommitted": "strong session read committed",
+    "strongSessionSnapshotIsolation": "strong session snapshot isolation",
+    "strongSessionSerializable": "strong session serializability",
+    "strongReadUncommitted": "strong read uncommitted",
+    "strongReadCommitted": "strong read committed",
+    "strongSnapshotIsolation": "strong snapshot isolation",
+}
+"""By the check's name. Plain `readCommitted` is among the consistency models."""
+_LEVELS: Final = {name: LEVELS.get(name) or LEVELS[words.replace(" ", "-")] for name, words in _WORDS.items()}
+
 LEVEL_CHECKS: Final = {
     name: Check(
         name=name,
-        question=LEVELS[name].question,
-        details="Needs a load with `transactions`.",
+        question=_LEVELS[name].question,
+        details="Needs a load with `transactions`, or the workload `list-append`.",
         held=f"the transactions met {words}",
         violated=f"the transactions broke {words}",
         anomaly=f"{name}Violated",
         by=words,
     )
-    for name, words in (
-        ("snapshotIsolation", "snapshot isolation"),
-        ("serializable", "serializability"),
-        ("strictSerializable", "strict serializability"),
-    )
+    for name, words in _WORDS.items()
 }
 """`by` is the level's name in a sentence."""
 
@@ -52,7 +65,9 @@ def _transactions(operations: Sequence[Operation]) -> list[Operation]:
 def _blind_spot(transactions: Sequence[Operation], level: str) -> str:
     """Why a database at the next weaker level would have run these transactions just as well, if it would."""
     writers = [each.value for each in transactions if any(step[0] != "r" for step in each.value)]
-    if level == "snapshotIsolation":
+    if _LEVELS[level].rule < Rule.SNAPSHOT:
+        return ""
+    if _LEVELS[level].rule == Rule.SNAPSHOT:
         if any(len(steps) > 1 for steps in writers) or len({each.last_member for each in transactions}) > 1:
             return ""
         return "on one server, transactions of one statement cannot tell this level from read committed"
@@ -73,7 +88,7 @@ def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name:
     try:
         run.require_well_formed()
         limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))
-        found = check_isolation(transactions, name, time_limit_s=limit_s)
+        found = check_isolation(transactions, _LEVELS[name].name, time_limit_s=limit_s)
     except HistoryError as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"the history is not well formed: {error}")
     groups = groups_of(run.operations)
@@ -91,7 +106,7 @@ def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name:
         if at_risk(groups, writers=1) or at_risk(groups, writers=2):
             return msgspec.structs.replace(record, result="pass")
         return msgspec.structs.replace(record, message=NO_OVERLAP, exercised=False)
-    forbidden = [each for each in found.anomalies if LEVELS[name].includes(LEVELS[each.level])]
+    forbidden = [each for each in found.anomalies if _LEVELS[name].includes(LEVELS[each.level])]
     anomaly = next((each for each in forbidden if each.cycle), forbidden[0])
     evidence = {
         "anomaly": anomaly.title,

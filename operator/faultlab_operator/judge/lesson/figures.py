@@ -17,9 +17,10 @@ from faultlab_operator.judge.activity import is_unequal_cas
 from faultlab_operator.judge.availability import Window, invoked_within, longest_write_gap
 from faultlab_operator.judge.declared import declaration
 from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.lost_writes.losses import OF_COLLECTIONS
 from faultlab_operator.judge.windows import FaultWindow
 
-KEY_WRITES: Final = frozenset({"write", "append", "cas", "incr", "update", "delete"})
+KEY_WRITES: Final = frozenset({"write", "append", "cas", "incr", "update", "delete"}) | OF_COLLECTIONS
 """A system with other operations, such as orders, reports outages and latencies in its own terms."""
 
 

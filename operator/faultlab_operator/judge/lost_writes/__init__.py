@@ -87,6 +87,10 @@ class Kept(NamedTuple):
     """Whether `gone` and `uncounted` are all that was lost, and not just a lower bound."""
     staleness: Staleness | None = None
     """The stale reads, which the search for lost writes finds on its way; None if there was no search."""
+    undecided: str = ""
+    """Why there may be a loss although none is proven; empty if the other fields say it all."""
+    excused: int = 0
+    """Missing messages that dequeues with an unknown outcome may have taken."""
 
 
 def check_durability(
@@ -163,7 +167,7 @@ def _kept(
         is_complete &= found.is_complete and visible == len(key.acknowledged)
     covered = _covered(missed, gone, operations)
     is_complete &= not (unread or covered)
-    summary = _summary(checked, sorted(stale, key=_read_order))
+    summary = summary_of_staleness(checked, sorted(stale, key=_read_order))
     return Kept(judged, gone, uncounted, unread, covered, frozenset(tested), is_complete, summary)
 
 
@@ -199,7 +203,9 @@ def _covered(
 def staleness(operations: Sequence[Operation]) -> Staleness:
     """Summarizes the stale reads, of which a long run may have millions."""
     view = _pruned(operations)
-    parts = map_keys(lambda part: _summary(*stale_reads(part)), operations, "looking for stale reads", view)
+    parts = map_keys(
+        lambda part: summary_of_staleness(*stale_reads(part)), operations, "looking for stale reads", view
+    )
     return _combined(parts, view)
 
 
@@ -214,7 +220,8 @@ def _combined(parts: Sequence[Staleness], view: Pruned | None) -> Staleness:
     )
 
 
-def _summary(checked: int, stale: list[StaleRead]) -> Staleness:
+def summary_of_staleness(checked: int, stale: list[StaleRead]) -> Staleness:
+    """`stale` is ordered by start."""
     members = {read.last_member for read, _ in stale if read.last_member is not None}
     starts_ns = array("q", (read.start for read, _ in stale))
     return Staleness(checked, len(stale), stale[:MAX_SHOWN], members, _worst(stale), starts_ns)

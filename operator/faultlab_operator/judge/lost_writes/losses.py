@@ -10,6 +10,8 @@ from faultlab_operator.common.formatting import counted, names
 from faultlab_operator.judge.lost_writes.key_types import KINDS
 from faultlab_operator.systems.damage import onsets
 
+OF_COLLECTIONS: Final = frozenset({"add", "enqueue", "send"})
+"""The writes of a set, a queue and a log."""
 _NOUNS: Final = {"delete": "delete", "incr": "increment"}
 
 
@@ -50,7 +52,10 @@ class Losses(NamedTuple):
     def figures(self, functions: Iterable[str]) -> tuple[Figure, ...]:
         """One for each kind of change among the functions that the clients used, the greatest first."""
         lost = self.by_noun()
-        nouns = sorted({noun_of(f) for f in functions if f in KINDS}, key=lambda noun: (-lost[noun], noun))
+        nouns = sorted(
+            {noun_of(f) for f in functions if f in KINDS or f in OF_COLLECTIONS},
+            key=lambda noun: (-lost[noun], noun),
+        )
         return tuple(
             Figure(f"{noun}sLost", f"{noun.capitalize()}s lost", lost[noun], harm=True) for noun in nouns
         )

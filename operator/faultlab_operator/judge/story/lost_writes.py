@@ -11,15 +11,20 @@ from faultlab_operator.judge.leadership import LeadershipPeriod
 from faultlab_operator.judge.lost_writes import Staleness
 
 
-def explain_lost_writes(gone: Sequence[Operation], periods: Sequence[LeadershipPeriod]) -> Iterator[str]:
+def explain_lost_writes(
+    gone: Sequence[Operation], periods: Sequence[LeadershipPeriod], *, by_own_client: bool = False
+) -> Iterator[str]:
     """Explains who acknowledged the lost writes, if there are any. `periods` are those of the system under
-    load."""
+    load. Of the user's own client only its member is known, and not whom its driver really asked."""
     answered = Counter(write.last_member for write in gone if write.last_member is not None)
     if not answered:
         return
     member, count = answered.most_common(1)[0]
     own = [write for write in gone if write.last_member == member]
     whose = ("it" if count == 1 else "all of them") if count == len(gone) else f"{count:,} of them"
+    acknowledged = f"{member} had acknowledged {whose}"
+    if by_own_client:
+        acknowledged = f"The clients of {member} had written {whose}"
     rival = next(
         (
             other
@@ -33,12 +38,9 @@ def explain_lost_writes(gone: Sequence[Operation], periods: Sequence[LeadershipP
     if rival is None:
         # Where several members acknowledged them, the one with the most may have done nothing wrong.
         if count == len(gone):
-            yield f"{member} had acknowledged {whose}."
+            yield f"{acknowledged}."
         return
-    yield (
-        f"{member} had acknowledged {whose}, and the others followed {rival.leader} from "
-        f"{seconds(rival.start_ns)} on."
-    )
+    yield (f"{acknowledged}, and the others followed {rival.leader} from {seconds(rival.start_ns)} on.")
     yield f"In the end the data of {rival.leader} won, and writes that only {member} had were dropped."
 
 

@@ -132,7 +132,7 @@ def _losses(run: RecordedRun, lasting: Sequence[Operation], losses: str) -> tupl
     if not losses:
         return [], []
     leaders = leadership_periods(run.events, run.record.members.get(run.record.under_load, ()))
-    explanation = list(explain_lost_writes(run.kept.gone, leaders))
+    explanation = list(explain_lost_writes(run.kept.gone, leaders, by_own_client=bool(run.record.workload)))
     return [f"{losses}.", *explanation[:1]], [
         *explanation[1:],
         *describe_lost_ending(run.operations, lasting),

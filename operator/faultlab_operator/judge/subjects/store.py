@@ -1,4 +1,4 @@
-"""A store, whose load reads and writes keys with the lab's own clients."""
+"""A store, whose load reads and writes keys with the lab's clients or with the user's own."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -12,6 +12,7 @@ from faultlab_operator.judge.lesson.figures import of_store
 from faultlab_operator.judge.load_calibration import calibration_notes, too_slow
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import Measured, take_all
+from faultlab_operator.judge.own_client.findings import client_doubts, client_figures, client_notes
 from faultlab_operator.judge.served_ratio import share_served
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.story.narrative import narrate
@@ -34,7 +35,9 @@ class Store:
         self._measured, self._record = measured, measured.record
         self._operations = measured.run.operations
         has_leaders = bool(measured.elections.events)
-        writes = Measured(measured.record, measured.lasting, has_leaders, measured.own_failover)
+        writes = Measured(
+            measured.record, measured.lasting, has_leaders, measured.own_failover, measured.elections.events
+        )
         self.times = take_all(writes, measured.faults, measured.baseline)
         self.steady_state = SteadyState(measured.run, measured.faults, measured.load_changes)
         self.unready = measured.record.unready
@@ -55,7 +58,7 @@ class Store:
         return reasons
 
     def doubts(self) -> list[Reason]:
-        return []
+        return list(client_doubts(self._measured.run))
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         measured, record = self._measured, self._record
@@ -70,8 +73,11 @@ class Store:
         )
         return Description(
             narrate(measured.run, measured.lasting, measured.durability.losses(), sections),
-            figures=tuple(of_store(measured.run, measured.lasting, measured.faults, failover_ms)),
-            notes=notes,
+            figures=(
+                *of_store(measured.run, measured.lasting, measured.faults, failover_ms),
+                *client_figures(measured.run),
+            ),
+            notes=(*notes, *client_notes(measured.run)),
             served=share_served(self._operations, record.missed),
         )
 

@@ -24,7 +24,7 @@ _SAMPLE_INTERVAL: Final = timedelta(milliseconds=400)
 _MAX_SAMPLES: Final = 3000
 """For each member. Long runs are sampled less often, to leave room for their other events."""
 _UNTIL_UP: Final = (None, "Pending", "Deploy", "Healthy")
-_BEFORE_FAULTS: Final = (*_UNTIL_UP, "WarmUp")
+_BEFORE_FAULTS: Final = (*_UNTIL_UP, "Setup", "WarmUp")
 
 
 class EventCollector:

@@ -9,6 +9,7 @@ import re
 from pathlib import Path
 from typing import Final
 
+from faultlab.contract.own_client import LOG_FILE
 from faultlab.contract.spreadsheets import without_formulas
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.members.loads import LoadsHub
@@ -37,15 +38,20 @@ def alone(page: bytes) -> bytes:
     return _ICONS.sub(b"", page).replace(b"<head>", _NO_MEMORY, 1)
 
 
-async def keep_locust_files(loads: LoadsHub, namespace: str, name: str, directory: Path) -> None:
-    """Writes each file that the load's page gives into the run's directory."""
+async def keep_locust_files(
+    loads: LoadsHub, namespace: str, name: str, directory: Path, *, with_log: bool = False
+) -> None:
+    """Writes each file that the load's page gives into the run's directory. Only some loads serve a log."""
 
     async def keep(file: str, path: str) -> None:
         try:
             body = await loads.fetch_page(namespace, name, path, longest=LONGEST)
-            kept = alone(body) if file.endswith(".html") else await asyncio.to_thread(without_formulas, body)
+            kept = alone(body) if file.endswith(".html") else body
+            if file.endswith(".csv"):
+                kept = await asyncio.to_thread(without_formulas, body)
             await asyncio.to_thread(replace_file, directory / file, kept)
         except (MemberUnreachable, OSError) as error:
             log.info("the run goes without %s: %s", file, error)
 
-    await asyncio.gather(*(keep(file, path) for file, path in LOCUST_FILES.items()))
+    files = LOCUST_FILES | ({LOG_FILE: "faultlab/log"} if with_log else {})
+    await asyncio.gather(*(keep(file, path) for file, path in files.items()))

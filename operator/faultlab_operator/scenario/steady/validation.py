@@ -28,7 +28,7 @@ def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[st
     if error := _audit_timeout_error(spec):
         yield error
     yield from timeout_errors(spec, of_requests=of_requests)
-    if spec.expect is None and not of_requests:
+    if spec.expect is None and not of_requests and not (spec.load and spec.load.workload):
         yield "expect may be left out only for a service: write for example expect: [{check: linearizable}]"
     for index, entry in enumerate(expect):
         if error := _entry_error(entry, of_requests=of_requests, has_faults=has_faults):

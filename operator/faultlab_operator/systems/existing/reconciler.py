@@ -11,6 +11,7 @@ from typing import Final
 
 from pydantic import ValidationError
 
+from faultlab.contract.own_client import SPEAKS
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.core import Key
@@ -19,6 +20,7 @@ from faultlab_operator.errors import BadSpec
 from faultlab_operator.kube.conditions import condition_is
 from faultlab_operator.kube.resources import is_ours
 from faultlab_operator.services import Services
+from faultlab_operator.systems.existing.own_client import ClientReader
 from faultlab_operator.systems.existing.poller import StatusPoller
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystem, ExistingSystemStatus
@@ -111,10 +113,9 @@ class ExistingSystemReconciler:
             status = behind_service(system, external_pods, problem, services.clock.now())
             status.sticky_members = [pod.name for pod in external_pods if pod.name in sticky] or None
             return status
-        if known.admitted != before:
-            await services.members.refresh(
-                key
-            )  # what is known of them is not unknown because they are new here
+        if known.admitted != before or system.spec.speaks == SPEAKS:
+            # New members, and those that are known only by their pods, need not wait for the next poll.
+            await services.members.refresh(key)
         return observed(
             system, external_pods, services.members.statuses(key), problems, self._services.clock.now()
         )
@@ -133,7 +134,11 @@ class ExistingSystemReconciler:
                 if _is_needed(obj, cache):
                     cache.put(obj)
         spec = system.spec
-        poller = PodReader(spec) if spec.service else StatusPoller(self._services.http, spec, login, ca)
+        poller: StatusPoller | PodReader
+        if spec.speaks == SPEAKS:
+            poller = ClientReader(spec, key, self._services)
+        else:
+            poller = PodReader(spec) if spec.service else StatusPoller(self._services.http, spec, login, ca)
         self._known[key] = _State(what, poller)
         return self._known[key]
 

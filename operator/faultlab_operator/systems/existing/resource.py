@@ -19,7 +19,7 @@ from faultlab_operator.resources.base import (
 )
 from faultlab_operator.resources.containers import SecretName
 
-ClientProtocol = Literal["redis", "etcd", "postgres", "http", "tcp"]
+ClientProtocol = Literal["redis", "etcd", "postgres", "http", "tcp", "client"]
 
 PORTS: Final[dict[ClientProtocol, int]] = {"redis": 6379, "etcd": 2379, "postgres": 5432}
 """The default client port of each store's protocol."""
@@ -119,7 +119,8 @@ class ExistingSystemSpec(Model):
     speaks: ClientProtocol = Field(
         description="redis: redis-server and what is compatible with it: a primary with its replicas, or a "
         "cluster. etcd: version 3.4 or later. postgres: a primary with its streaming replicas. http, tcp: "
-        "any service; its members are all pods that faults may hit, such as web servers, database and cache."
+        "any service; its members are all pods that faults may hit, such as web servers, database and cache. "
+        "client: any other store or queue, for which a load brings your own client."
     )
     service: ServiceReference | None = Field(
         default=None, description="For http and tcp: where the load sends its requests."
@@ -129,7 +130,7 @@ class ExistingSystemSpec(Model):
         ge=1,
         le=65535,
         description="The pods' port for clients; when left out 6379 for redis, 2379 for etcd and 5432 for "
-        "postgres.",
+        "postgres. Required for client.",
     )
     database: str | None = Field(
         default=None,
@@ -159,6 +160,11 @@ class ExistingSystemSpec(Model):
             "!has(self.service) || !(has(self.port) || has(self.leader) || has(self.credentials))",
             "port, leader and credentials are for stores: leave them out, and write the Service's port in "
             "service.port",
+        ),
+        Rule(
+            "self.speaks != 'client' || (has(self.port) && !has(self.tls))",
+            "speaks: client needs the pods' port, and leaves TLS to your client: write for example "
+            "port: 4222, and leave tls out",
         ),
         Rule(
             "!has(self.database) || self.speaks == 'postgres'",

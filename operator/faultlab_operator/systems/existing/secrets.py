@@ -5,6 +5,7 @@ import binascii
 import ssl
 from collections.abc import Sequence
 
+from faultlab.contract.own_client import SPEAKS
 from faultlab_operator.errors import NotFound
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.systems.existing.problem import Unsuitable
@@ -14,8 +15,8 @@ from faultlab_operator.systems.existing.tls import Trust
 
 
 async def read_login(kube: KubeClient, system: ExistingSystem) -> Login | None:
-    """Raises Unsuitable."""
-    if system.spec.credentials is None:
+    """Raises Unsuitable. The login of the user's own client is its load's business."""
+    if system.spec.credentials is None or system.spec.speaks == SPEAKS:
         return None
     options = "--type=kubernetes.io/basic-auth --from-literal=username=USER --from-literal=password=PASSWORD"
     name = system.spec.credentials.secret_name

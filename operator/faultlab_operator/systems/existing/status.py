@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
+from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.run import MemberView, who_leads
 from faultlab_operator.children.status_types import Announcement, ConditionValue
 from faultlab_operator.core.clock import parse_rfc3339, rfc3339
@@ -66,6 +67,9 @@ def observed(
     shards = max((each.shards for each in statuses if each.shards is not None), default=None)
     leader = who_leads(views) if shards is None else None
     serves = _serve(members, leader) if shards is None else _serve_shards(members, shards)
+    if system.spec.speaks == SPEAKS and all(member.ready for member in members):
+        # Only a load can tell who leads, and it waits for this condition.
+        serves = (True, "AllMembersReady", f"{len(members)} of {len(members)} members are ready")
     if not serves[0] and (cause := _first_problem(pods)):
         serves = (False, serves[1], f"{serves[2]}; {cause}")
     terms = {member.name: member.term for member in members if member.term is not None}
@@ -156,6 +160,8 @@ def _accepted(
     well = {pod.name for pod in pods if pod.ready and not _is_new(pod.started_at, now)}
     for name in sorted(problems, key=lambda name: name not in well):
         return False if name in well else None, problems[name].reason, str(problems[name])
+    if system.spec.speaks == SPEAKS:
+        return True, "MembersAccepted", "the selected pods may be tested"
     return True, "MembersAccepted", f"{len(pods)} pods speak {system.spec.speaks}, and may be tested"
 
 

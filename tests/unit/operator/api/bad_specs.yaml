@@ -1183,3 +1183,15 @@
     metadata: {name: bad}
     spec: {<<: *clock, action: delete, target: {role: leader, follow: true}}
   says: [leave follow out]
+- name: a workload without a client
+  resource:
+    kind: LoadTest
+    metadata: {name: bad}
+    spec: {system: {kind: ExistingSystem, name: nats}, workload: set}
+  says: [a workload needs a client]
+- name: a system that speaks client without a port
+  resource:
+    kind: ExistingSystem
+    metadata: {name: bad}
+    spec: {selector: {matchLabels: {app: nats}}, speaks: client}
+  says: [needs the pods' port]

@@ -416,3 +416,17 @@
       systems: [{kind: ShardedStore, metadata: {name: demo}, spec: {mitigator: {mode: act}}}]
       load: {system: {kind: ShardedStore, name: demo}}
       expect: [{check: balanced, atMost: "1.25"}, {check: singleOwner}]
+- name: a client of one's own with the defaults of its workload
+  resource:
+    kind: Scenario
+    metadata: {name: own-client}
+    spec:
+      systems:
+        - kind: ExistingSystem
+          metadata: {name: nats}
+          spec: {selector: {matchLabels: {app: nats}}, speaks: client, port: 4222}
+      load:
+        system: {kind: ExistingSystem, name: nats}
+        workload: queue
+        mix: {read: 0, write: 0, enqueue: 3, dequeue: 2}
+        client: {configMap: {name: mine}, requirements: [nats-py], finalReadTimeout: 2m}

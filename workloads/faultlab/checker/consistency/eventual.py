@@ -8,6 +8,7 @@ from typing import Any
 from faultlab.checker.consistency.result import Undecided, Violation
 from faultlab.checker.consistency.steps import describe, session_of, steps
 from faultlab.checker.values import freeze
+from faultlab.contract.own_client import FINAL_READS, TROUBLE
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 
@@ -22,7 +23,7 @@ def healed_at(nemesis: Iterable[Event]) -> float:
     healed_ns, kills = -math.inf, False
     for event in nemesis:
         kills |= event.f == "kill"
-        if event.f != "load":
+        if event.f not in ("load", TROUBLE, FINAL_READS):
             # `start` begins a partition, except in tests that kill processes and start them again.
             healed_ns = event.time if _HEALS.match(event.f) or (kills and event.f == "start") else math.inf
     return healed_ns

@@ -31,7 +31,9 @@ HOW_TO_SUPPLY: Final = (
 )
 _MOST_FIELDS_NAMED: Final = 200
 _MOST_FILES_NAMED: Final = 20
-_FILES: Final = ("load.locustfile.files.", "load.locustfile.packedFiles.")
+_FILES: Final = tuple(
+    f"load.{own}.{files}." for own in ("locustfile", "client") for files in ("files", "packedFiles")
+)
 
 _ARGUMENT: Final = re.compile(r"add_argument\((?:(?!add_argument\(|\)\r?\n).){0,2000}", re.S)
 _IS_SECRET: Final = re.compile(r"""\bis_secret["']?\s*+[:=]\s*+(?!False)""")
@@ -56,7 +58,10 @@ def describe_placeholders(fields: Sequence[str]) -> str:
         _listed(files, _MOST_FILES_NAMED, "of the load's files"),
     )
     named = ", ".join(filter(None, lists))
-    return f"the manifest has {PLACEHOLDER} in place of a secret, in {named}. {HOW_TO_SUPPLY}"
+    how = HOW_TO_SUPPLY
+    if any(field.startswith("load.client.") for field in fields):
+        how = how.replace("code, files and locust.conf", "code and files").replace("locustfile", "client")
+    return f"the manifest has {PLACEHOLDER} in place of a secret, in {named}. {how}"
 
 
 def _listed(fields: Sequence[str], most: int, noun: str) -> str:
@@ -67,9 +72,9 @@ def _listed(fields: Sequence[str], most: int, noun: str) -> str:
 
 def variable_for(field: str) -> str | None:
     """Returns the variable by which a Secret can supply this field of a scenario; None if it cannot."""
-    section, _, name = field.removeprefix("load.locustfile.").partition(".")
-    if not field.startswith("load.locustfile."):
+    if not field.startswith(("load.locustfile.", "load.client.")):
         return None
+    section, _, name = field.split(".", 2)[2].partition(".")
     if section == "settings":
         return f"LOCUST_{name.lstrip('-').upper().replace('-', '_')}"
     return {"env": name, "indexUrl": INDEX_VARIABLE}.get(section)

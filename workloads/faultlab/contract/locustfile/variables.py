@@ -1,6 +1,8 @@
-"""The environment variables by which a load's pod gets what it takes from Secrets."""
+"""The environment variables by which a load's pod gets what it takes from Secrets, and its packages."""
 
+import json
 import os
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 SECRET_VARIABLES: Final = "FAULTLAB_SECRET_VARIABLES"
@@ -9,6 +11,21 @@ LOGIN_VARIABLES: Final = {"username": "FAULTLAB_USERNAME", "password": "FAULTLAB
 """The variable for each key of a login's Secret."""
 INDEX_VARIABLE: Final = "PIP_INDEX_URL"
 """pip's own variable for the package index, whose URL may contain a login."""
+REQUIREMENTS_VARIABLE: Final = "FAULTLAB_REQUIREMENTS"
+"""Asks a node whose pods reach no index to install packages beforehand; other nodes ignore it. It has JSON:
+the `requirements`, and pip's `variables` other than those from Secrets."""
+INSTALLED_VARIABLE: Final = "FAULTLAB_INSTALLED"
+"""Such a node's answer: the folder into which it has installed them."""
+NOT_INSTALLED_VARIABLE: Final = "FAULTLAB_NOT_INSTALLED"
+"""Or why it could not."""
+
+
+def requirements_request(requirements: Sequence[str], index_url: str | None, env: Mapping[str, str]) -> str:
+    """Returns the value of REQUIREMENTS_VARIABLE for a load with this index and these variables."""
+    variables = {name: value for name, value in env.items() if name.startswith("PIP_")}
+    if index_url:
+        variables[INDEX_VARIABLE] = index_url
+    return json.dumps({"requirements": list(requirements), "variables": variables}, sort_keys=True)
 
 
 def secret_variables() -> list[str]:

@@ -1,6 +1,7 @@
-"""Provides the packages that a locustfile imports.
+"""Provides the packages that a locustfile or a client imports.
 
-The pod's root is read-only, so what its image lacks is installed into the load's data volume.
+The pod's root is read-only, so what its image lacks is installed into the load's data volume. Pods of the
+embedded world reach no index, so their node runs this module beforehand, outside the world.
 """
 
 import importlib.metadata
@@ -15,7 +16,7 @@ from urllib.parse import urlsplit
 
 from packaging.requirements import InvalidRequirement, Requirement
 
-from faultlab.contract.locustfile.variables import INDEX_VARIABLE
+from faultlab.contract.locustfile.variables import INDEX_VARIABLE, INSTALLED_VARIABLE, NOT_INSTALLED_VARIABLE
 from faultlab.load.service.errors import Unusable
 
 INSTALL_TIMEOUT_S: Final = 300
@@ -24,39 +25,47 @@ PINNED: Final = ("locust", "gevent", "geventhttpclient", "greenlet", "msgspec")
 
 
 def provide(requirements: Sequence[str], index_url: str | None, folder: Path) -> None:
-    """Makes the requirements importable; asks no index if all are installed. Raises Unusable."""
-    try:
-        missing = [text for text in requirements if not _is_installed(Requirement(text))]
-    except InvalidRequirement as error:
-        reason = " ".join(str(error).splitlines()[:2])
-        raise Unusable(f"locustfile.requirements: write each as NAME or NAME==VERSION: {reason}") from error
+    """Makes a locustfile's requirements importable in this process. Raises Unusable."""
+    sys.path[:0] = folders_for(requirements, index_url, folder, "locustfile")
+
+
+def folders_for(requirements: Sequence[str], index_url: str | None, folder: Path, field: str) -> list[str]:
+    """Returns what must precede `sys.path` for the requirements to be importable, and asks no index if all
+    are installed. `field` is the one of the load that has them. Raises Unusable."""
+    if not _missing(requirements, sys.path, field):
+        return []
+    beforehand = [str(Path(each) / "site") for each in [os.environ.get(INSTALLED_VARIABLE)] if each]
+    missing = _missing(requirements, [*beforehand, *sys.path], field)
     if not missing:
-        return
+        return beforehand
     if problem := _install(requirements, index_url, folder):
         names = " ".join(f"'{text}'" for text in missing)
-        # Without the index, the advice would install a stranger's package of the same name.
-        has_index = index_url or os.environ.get(INDEX_VARIABLE) or os.environ.get("PIP_EXTRA_INDEX_URL")
-        command = f"{sys.executable} -m pip install {'--index-url YOUR_INDEX ' if has_index else ''}{names}"
+        # A node that has tried reaches more than the pod does, so its reason says more.
+        problem = os.environ.get(NOT_INSTALLED_VARIABLE) or problem
         raise Unusable(
-            f"locustfile.requirements: pip could not install {names}: {problem}. Pods of the embedded world "
-            f"reach no package index: there, run `{command}` first. On a "
-            "cluster that reaches none, write locustfile.indexUrl or locustfile.image"
+            f"{field}.requirements: pip could not install {names}: {problem}. Check the names and versions. "
+            f"If the index is another, or none can be reached, write {field}.indexUrl or {field}.image"
         )
-    sys.path.insert(0, str(folder / "site"))
+    return [str(folder / "site")]
 
 
-def _is_installed(wanted: Requirement, depth: int = 0) -> bool:
+def _missing(requirements: Sequence[str], path: list[str], field: str) -> list[str]:
+    try:
+        return [text for text in requirements if not _is_installed(Requirement(text), path)]
+    except InvalidRequirement as error:
+        reason = " ".join(str(error).splitlines()[:2])
+        raise Unusable(f"{field}.requirements: write each as NAME or NAME==VERSION: {reason}") from error
+
+
+def _is_installed(wanted: Requirement, path: list[str], depth: int = 0) -> bool:
     """Whether a fitting version is there, with the packages of the extras that are asked for."""
     if depth == 0 and wanted.marker is not None and not wanted.marker.evaluate({"extra": ""}):
         return True
-    try:
-        found = importlib.metadata.distribution(wanted.name)
-    except importlib.metadata.PackageNotFoundError:
-        return False
-    if not wanted.specifier.contains(found.version, prereleases=True):
+    found = next(iter(importlib.metadata.distributions(name=wanted.name, path=path)), None)
+    if found is None or not wanted.specifier.contains(found.version, prereleases=True):
         return False
     return depth > 0 or all(
-        _is_installed(needed, depth + 1)
+        _is_installed(needed, path, depth + 1)
         for extra in wanted.extras
         for needed in map(Requirement, found.requires or ())
         if needed.marker is not None and needed.marker.evaluate({"extra": extra})
@@ -108,3 +117,21 @@ def _install(requirements: Sequence[str], index_url: str | None, folder: Path) -
     lines = done.stderr.strip().splitlines() or [f"exit code {done.returncode}"]
     first = next((line for line in lines if line.startswith("ERROR: ")), lines[-1])
     return first.removeprefix("ERROR: ").rstrip(".")[:300]
+
+
+def main() -> None:
+    """`python -m faultlab.load.service.packages FOLDER REQUIREMENT...` installs them beforehand.
+
+    It leaves the folder empty if the lab's own environment has them all. Exits 1 with pip's complaint.
+    """
+    folder, requirements = Path(sys.argv[1]), sys.argv[2:]
+    folder.mkdir(parents=True, exist_ok=True)
+    try:
+        problem = _missing(requirements, sys.path, "load") and _install(requirements, None, folder)
+    except Unusable as error:
+        problem = str(error)
+    sys.exit(str(problem) if problem else 0)
+
+
+if __name__ == "__main__":
+    main()

@@ -20,4 +20,4 @@ WORKLOADS: dict[str, type[Workload]] = {
 MODELS = {name: each.model for name, each in WORKLOADS.items()} | {
     ListTransactions.type: ListTransactions.model
 }
-"""The model that a history names for each key type."""
+"""The model that a history names for each key type. Sets, queues and logs have none."""

@@ -9,9 +9,12 @@ draws.
 from typing import Any, ClassVar, NamedTuple, Protocol
 
 from faultlab.history.events import EventType
+from faultlab.history.operations import READS
 
 READ = "read"
-"""The one operation that every workload has, and the only one that changes nothing."""
+"""The one operation that every workload of the lab's own clients has."""
+NUMBERS_PER_WORKER = 50_000_000
+"""More values than a history has room for. Those of 16 workers stay below a billion."""
 
 
 class Invocation(NamedTuple):
@@ -27,8 +30,8 @@ class Invocation(NamedTuple):
 
     @property
     def reads_only(self) -> bool:
-        """Whether it changes nothing, so that nobody has to know whether it happened."""
-        return self.f == READ
+        """Whether it stores nothing, so that it is never sent again."""
+        return self.f in READS
 
 
 class Answer(NamedTuple):
@@ -45,9 +48,10 @@ class Answer(NamedTuple):
 class Channel(Protocol):
     """Carries one operation to one member."""
 
-    def request(self, command: tuple[str, ...], timeout_s: float) -> Any:
+    def request(self, command: tuple[Any, ...], timeout_s: float) -> Any:
         """The reply to a RESP command, as hiredis parses it: bytes, int, None, or a list of them.
 
+        For the user's own client, a command is a method's name with its arguments, and the reply its result.
         Raises where there is none, or an error: the client's business, which a workload lets pass.
         """
         ...
@@ -66,8 +70,9 @@ class Keyspace:
         number_last: bool = False,
         value_bytes: int = 0,
         hot_items: int | None = None,
+        numbers_from: int | None = None,
     ) -> None:
-        """`in_order`, `number_last`: see `numbered`."""
+        """`in_order`, `number_last`: see `numbered`. With `numbers_from`, values are numbers above it."""
         self.count = count
         """The number of keys of each type, numbered from 0."""
         self.hot_items = hot_items
@@ -77,6 +82,7 @@ class Keyspace:
         self._in_order = in_order
         self._number_last = number_last
         self._written = 0
+        self._numbers_from = numbers_from
         self._value_bytes = value_bytes
 
     def key(self, name: str) -> str:
@@ -110,6 +116,8 @@ class Keyspace:
     def value(self) -> str:
         """Returns a value unique in this run, so that a read identifies the write it saw."""
         self._written += 1
+        if self._numbers_from is not None:
+            return str(self._numbers_from + self._worker * NUMBERS_PER_WORKER + self._written)
         return f"{self._worker}-{self._written}"
 
 
@@ -137,6 +145,17 @@ class Workload(Protocol):
     def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
         """Asks for the operation once. Called again where it is to be sent again: with the same command."""
         ...
+
+
+class SoleWorkload(Protocol):
+    """Takes the place of all workloads in a load: every operation is one of its own."""
+
+    @property
+    def type(self) -> str: ...
+
+    def draw(self, f: str, number: int) -> Invocation: ...
+
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer: ...
 
 
 def unexpected(operation: Invocation, reply: Any) -> Answer:

@@ -27,7 +27,8 @@ def test_an_option_among_the_requirements_is_refused_and_not_passed_over(option,
         packages.provide([option, "our-own-lib"], None, tmp_path)
 
 
-def test_the_advice_after_a_failed_install_keeps_to_the_private_index(tmp_path, monkeypatch):
+def test_a_failed_install_advises_no_command_that_would_ask_another_index(tmp_path, monkeypatch):
     monkeypatch.setattr(packages, "_install", lambda *_: "the package index cannot be reached")
-    with pytest.raises(Unusable, match="pip install --index-url YOUR_INDEX 'our-own-lib'"):
+    with pytest.raises(Unusable, match=r"write locustfile\.indexUrl") as refusal:
         packages.provide(["our-own-lib"], "https://index.test/simple", tmp_path)
+    assert "pip install" not in str(refusal.value)

@@ -1,0 +1,77 @@
+"""Installs the Python packages that a container asks for, since pods reach no package index.
+
+A container of an image with an `installer` asks by the variable FAULTLAB_REQUIREMENTS. It has JSON: the
+`requirements`, and pip's `variables`. The container's own `PIP_*` variables win, such as a Secret's.
+It then finds the folder in FAULTLAB_INSTALLED, or the reason why there is none in FAULTLAB_NOT_INSTALLED.
+"""
+
+import hashlib
+import json
+import os
+import re
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from faultlab_embedded.images.build import Progress
+from faultlab_embedded.images.cache import PACKAGES, Cache
+from faultlab_embedded.images.errors import ImageError
+
+REQUEST = "FAULTLAB_REQUIREMENTS"
+INSTALLED = "FAULTLAB_INSTALLED"
+NOT_INSTALLED = "FAULTLAB_NOT_INSTALLED"
+_TIMEOUT_S = 600
+_LONGEST_REASON = 600
+
+
+class Wanted(NamedTuple):
+    """One installation. Equal ones share a folder."""
+
+    installer: Sequence[str]
+    """See `Image.installer`."""
+    requirements: Sequence[str]
+    variables: Mapping[str, str]
+
+
+def wanted_by(installer: Sequence[str], env: Mapping[str, str]) -> Wanted | None:
+    """Returns what a container with these variables asks for; None if nothing, or nothing well formed."""
+    try:
+        request = json.loads(env[REQUEST])
+        requirements, variables = list(map(str, request["requirements"])), {**request["variables"], **env}
+    except (LookupError, ValueError, TypeError):
+        return None
+    of_pip = {name: str(value) for name, value in variables.items() if name.startswith("PIP_")}
+    return Wanted(installer, requirements, of_pip) if installer and requirements else None
+
+
+def install(cache: Cache, wanted: Wanted, progress: Progress) -> Path:
+    """Returns the folder, which is filled unless the cache has it. Raises ImageError."""
+
+    def fill(staging: Path, _final: Path) -> None:
+        progress("pip install", 0, 0)
+        env = dict(os.environ)
+        if "PIP_INDEX_URL" in wanted.variables:
+            # An index in the user's own settings must not supply a private package's namesake.
+            env |= {"PIP_EXTRA_INDEX_URL": " ", "PIP_FIND_LINKS": " ", "PIP_NO_INDEX": "0"}
+        ended = subprocess.run(
+            [*wanted.installer, str(staging), *wanted.requirements],
+            cwd=staging.parent,
+            env=env | dict(wanted.variables),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            timeout=_TIMEOUT_S,
+        )
+        if ended.returncode:
+            reason = re.sub(r"(?<=://)\S*@", "", " ".join(ended.stderr.decode(errors="replace").split()))
+            raise ImageError(reason[-_LONGEST_REASON:])
+
+    name = hashlib.sha256(json.dumps(wanted, sort_keys=True).encode()).hexdigest()[:32]
+    folder = cache.root / PACKAGES / name
+    try:
+        cache.fill(folder, fill, progress)
+    except subprocess.TimeoutExpired as error:
+        raise ImageError(f"pip took more than {_TIMEOUT_S // 60} minutes") from error
+    except (OSError, ValueError) as error:
+        raise ImageError(str(error)) from error
+    return folder

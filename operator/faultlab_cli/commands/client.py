@@ -1,0 +1,145 @@
+"""`faultlab client`: write and try a client for a store that the lab does not know."""
+
+# Imports inside functions are deferred to keep start-up fast.
+
+import shlex
+from functools import partial
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from faultlab_cli.errors import CliError
+from faultlab_cli.lazy_commands import PLAIN
+from faultlab_cli.options import (
+    DEFAULT_LAB_NAMESPACE,
+    Context,
+    Kubeconfig,
+    LabNamespace,
+    Namespace,
+    Out,
+    RunWorldOption,
+)
+from faultlab_cli.terminal.escaping import escape_controls
+
+app = typer.Typer(help="Write and try a client for any store or queue.", no_args_is_help=True, **PLAIN)
+
+
+def _known(workload: str) -> str:
+    from faultlab.contract.own_client import CLIENT_WORKLOADS
+
+    if workload not in CLIENT_WORKLOADS:
+        raise CliError(f"there is no workload {workload}: write one of {', '.join(CLIENT_WORKLOADS)}")
+    return workload
+
+
+@app.command()
+def new(
+    workload: Annotated[
+        str, typer.Argument(metavar="WORKLOAD", help="set, register, queue, log or list-append.")
+    ],
+    folder: Annotated[Path, typer.Argument(metavar="[FOLDER]", help="Where to write them.")] = Path(),
+) -> None:
+    """Write a commented client.py and scenario.yaml, which test a Redis until you change them."""
+    from faultlab_cli.own_client.new import write_starter
+
+    client, scenario = (shlex.quote(str(path)) for path in write_starter(_known(workload), folder))
+    typer.echo(f"Wrote {client} and {scenario}. Put your driver and your store into them, and then:\n")
+    typer.echo(f"    faultlab client check {scenario} --client {client}")
+    typer.echo(f"    faultlab run {scenario} --client {client}")
+    typer.echo("\n`faultlab docs your-own-client` explains the methods.")
+
+
+@app.command()
+def check(
+    file: Annotated[
+        Path | None,
+        typer.Argument(
+            metavar="[FILE]",
+            help="A Scenario, whose store is deployed and loaded without its faults. Or the client itself, "
+            "which then runs on this machine. By default scenario.yaml, or else client.py.",
+        ),
+    ] = None,
+    client: Annotated[
+        Path | None,
+        typer.Option("--client", metavar="FILE", help="The client (default: the scenario's, or client.py)."),
+    ] = None,
+    members: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--member",
+            metavar="HOST:PORT",
+            help="Without a scenario: a running member to try it on. May be repeated.",
+        ),
+    ] = None,
+    workload: Annotated[
+        str | None,
+        typer.Option("--workload", metavar="NAME", help="Without a scenario (default: by its methods)."),
+    ] = None,
+    timeout_s: Annotated[
+        float,
+        typer.Option("--timeout", metavar="SECONDS", min=1, max=600, help="With --member: how long to try."),
+    ] = 10,
+    settings: Annotated[
+        list[str] | None, typer.Option("--set", metavar="FIELD=VALUE", help="As for `faultlab run`.")
+    ] = None,
+    include: Annotated[
+        list[str] | None, typer.Option("--include", metavar="PATH", help="As for `faultlab run`.")
+    ] = None,
+    secrets: Annotated[
+        list[str] | None, typer.Option("--secret", metavar="SECRET", help="As for `faultlab run`.")
+    ] = None,
+    namespace: Namespace = None,
+    out: Out = None,
+    world: RunWorldOption = None,
+    context: Context = None,
+    kubeconfig: Kubeconfig = None,
+    lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
+) -> None:
+    """Try a client without faults, and name its mistake. Exits 0 only if it works."""
+    from faultlab.contract.own_client import DEFAULT_FILE
+    from faultlab_cli.own_client import check as trying
+    from faultlab_cli.own_client.new import SCENARIO_FILE
+
+    if file is None and not (members or workload) and Path(SCENARIO_FILE).exists():
+        file = Path(SCENARIO_FILE)
+    if file is None or file.suffix == ".py":
+        if settings or include or secrets or (file and client):
+            raise CliError("--set, --include, --secret and a second file need a scenario: name it first")
+        file = file or client or Path(DEFAULT_FILE)
+        guessed = trying.workload_of(file) if workload is None else _known(workload)
+        works = trying.try_here(
+            file,
+            guessed,
+            trying.members_of(members or ()),
+            timeout_s,
+            lambda line: typer.echo(escape_controls(line)),
+        )
+        raise typer.Exit(0 if works else 1)
+    if members or workload:
+        raise CliError(
+            "a scenario has its own members and workload: leave it out, or --member and --workload"
+        )
+
+    from dataclasses import replace
+
+    from faultlab_cli.alternatives.variants import Request, as_requested
+    from faultlab_cli.runs.ci import Papers
+    from faultlab_cli.runs.runner import Place, world_for
+    from faultlab_cli.terminal.console import PipedConsole
+    from faultlab_cli.terminal.documents import Output
+
+    console, place = PipedConsole(), Place(world, namespace, None, context, kubeconfig, lab_namespace)
+    request = Request(
+        file,
+        settings=tuple(settings or ()),
+        include=tuple(include or ()),
+        secrets=tuple(secrets or ()),
+        tell=partial(console.print, soft_wrap=True, highlight=False),
+    )
+    written = request.load()[0]
+    if client is None and not trying.has_its_client(written):
+        client = file.parent / DEFAULT_FILE
+    scenario = trying.without_faults(as_requested(written, replace(request, client=client)).document)
+    with world_for([scenario], place, console, open_page=False) as run:
+        raise typer.Exit(run(scenario, out, Papers(None, None, Output.table)))

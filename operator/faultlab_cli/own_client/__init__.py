@@ -1,0 +1,1 @@
+"""`faultlab client`: a first client for a store of your own, and trying one."""

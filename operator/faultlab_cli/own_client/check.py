@@ -1,0 +1,140 @@
+"""`faultlab client check`: tries a client without faults, on this machine or in a scenario's world."""
+
+import ast
+import copy
+import logging
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, Final
+
+from faultlab.contract.addresses import bare_host
+from faultlab.contract.member import PeerAddress
+from faultlab.contract.own_client import CLIENT_WORKLOADS
+from faultlab_cli.errors import CliError
+
+OPERATION_TIMEOUT_S: Final = 2.0
+_LONGEST_NAME: Final = 40
+_OF_FAULTS: Final = (
+    "timeline",
+    "nemesis",
+    "changes",
+    "alternatives",
+    "unpreventable",
+    "invocation",
+    "description",
+)
+_ABOUT_THE_CLIENT: Final = ("acknowledgedWritesKept", "noUnexpectedValues")
+"""A sound store can fail the other checks without any fault, as a weak isolation level does."""
+
+
+def without_faults(scenario: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns a short scenario with the same systems and load. Raises CliError."""
+    short = copy.deepcopy(dict(scenario))
+    spec = short.get("spec") or {}
+    load = spec.get("load")
+    if not isinstance(load, dict) or str(load.get("workload")) not in CLIENT_WORKLOADS:
+        raise CliError(f"the scenario needs load.workload: write one of {', '.join(CLIENT_WORKLOADS)}")
+    for field in _OF_FAULTS:
+        spec.pop(field, None)
+    for field in ("shape", "stop"):
+        load.pop(field, None)
+    own = [name for name in CLIENT_WORKLOADS[load["workload"]].checks if name in _ABOUT_THE_CLIENT]
+    spec["expect"] = [{"check": name} for name in own or _ABOUT_THE_CLIENT[:1]]
+    spec |= {"title": "The client works without faults", "warmUp": {"duration": "2s"}, "settle": "1s"}
+    short["metadata"]["name"] = f"{short['metadata']['name'][:_LONGEST_NAME].rstrip('-.')}-check"
+    return short
+
+
+def has_its_client(scenario: Mapping[str, Any]) -> bool:
+    """Whether the manifest has the client's code, or says where it is."""
+    match scenario:
+        case {"spec": {"load": {"client": dict(client)}}}:
+            return any(field in client for field in ("inline", "configMap", "files", "packedFiles"))
+    return False
+
+
+def workload_of(file: Path) -> str:
+    """Guesses by the names of the file's functions. Raises CliError."""
+    try:
+        nodes = list(ast.walk(ast.parse(file.read_bytes())))
+    except SyntaxError as error:
+        raise CliError(f"{file}, line {error.lineno}: SyntaxError: {error.msg}", code=1) from error
+    except (ValueError, RecursionError) as error:
+        raise CliError(f"{file} is not a Python file: {error}") from error
+    defined = {node.name for node in nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)}
+    shares = {
+        name: len(defined & each.methods.keys()) / len(each.methods)
+        for name, each in CLIENT_WORKLOADS.items()
+    }
+    best = [name for name, share in shares.items() if share == max(shares.values())]
+    if len(best) > 1:
+        raise CliError(f"{file} does not show what it is for: add --workload with one of {', '.join(best)}")
+    return best[0]
+
+
+def members_of(options: Sequence[str]) -> list[PeerAddress]:
+    """Parses `HOST:PORT`. Raises CliError."""
+    members = []
+    for option in options:
+        host, _, port = option.rpartition(":")
+        if not host or not port.isascii() or not port.isdigit() or len(port) > 5 or not 0 < int(port) < 65536:
+            raise CliError(f"--member {option}: write HOST:PORT, such as 127.0.0.1:6379")
+        members.append(PeerAddress(option, bare_host(host), client_port=int(port)))
+    return members
+
+
+def try_here(
+    file: Path, workload: str, members: Sequence[PeerAddress], limit_s: float, tell: Callable[[str], object]
+) -> bool:
+    """Imports the client, and tries it on the members if there are any. Returns whether it works."""
+    if sys.platform == "win32":
+        raise CliError("on Windows a client can be tried only in a cluster: name its scenario")
+    from faultlab.load.own_client.process import ClientCode, ClientProcess
+    from faultlab.load.own_client.results import Mistake
+    from faultlab.load.own_client.trial import Trial
+    from faultlab.load.service.masking import SECRETS
+
+    SECRETS.learn_options((), {})  # The shell's variables may have a login.
+    whole = file.absolute()
+    process = ClientProcess(ClientCode(whole, whole.parent, workload), members, lambda _: None)
+    try:
+        with _telling_the_log(tell):
+            try:
+                process.start()
+                tell(
+                    f"{file} has the methods of the workload {workload}: {', '.join(sorted(process.methods))}"
+                )
+                if members:
+                    Trial(process, members, timeout_s=OPERATION_TIMEOUT_S, limit_s=limit_s).run(workload)
+            finally:
+                process.stop()
+    except Mistake as mistake:
+        tell(f"The client does not work: {mistake}")
+        return False
+    tell(
+        "The client works."
+        if members
+        else "None was called. To try them, add a scenario or --member HOST:PORT."
+    )
+    return True
+
+
+@contextmanager
+def _telling_the_log(tell: Callable[[str], object]) -> Iterator[None]:
+    """The log has the trial's steps, and all that the client prints."""
+
+    class Handler(logging.Handler):
+        def emit(self, record: logging.LogRecord) -> None:
+            tell(f"  {record.getMessage()}")
+
+    logger, handler = logging.getLogger("faultlab"), Handler()
+    level = logger.level
+    logger.setLevel(logging.INFO)
+    logger.addHandler(handler)
+    try:
+        yield
+    finally:
+        logger.removeHandler(handler)
+        logger.setLevel(level)

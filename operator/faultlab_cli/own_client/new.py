@@ -1,0 +1,44 @@
+"""`faultlab client new`: writes a client and a Scenario that run as they are."""
+
+import os
+from importlib.resources import files
+from pathlib import Path
+from string import Template
+from typing import Final
+
+from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
+from faultlab_cli.errors import CliError
+
+SCENARIO_FILE: Final = "scenario.yaml"
+
+
+def _text(name: str) -> str:
+    # The suffix keeps linters from taking the package's copies for source.
+    return files(__package__).joinpath("starters", f"{name}.txt").read_text(encoding="utf-8")
+
+
+def starter_files(workload: str) -> dict[str, str]:
+    """Returns their texts by name."""
+    chosen = CLIENT_WORKLOADS[workload]
+    values = {
+        "workload": workload,
+        "mix": "{" + ", ".join(f"{f}: {weight}" for f, weight in chosen.weights.items()) + "}",
+        "keys": "" if workload in ("set", "queue") else "    keys: {count: 5}\n",
+        "expect": "\n".join(f"    - {{check: {check}}}" for check in chosen.checks),
+    }
+    head = Template(_text("head.py")).substitute(values)
+    return {
+        DEFAULT_FILE: head + _text(f"{workload}.py") + _text("tail.py"),
+        SCENARIO_FILE: Template(_text(SCENARIO_FILE)).substitute(values),
+    }
+
+
+def write_starter(workload: str, folder: Path) -> list[Path]:
+    """Overwrites nothing. Raises CliError."""
+    texts = {folder / name: text for name, text in starter_files(workload).items()}
+    if taken := [path for path in texts if os.path.lexists(path)]:
+        raise CliError(f"{taken[0]} exists already, and nothing was written: name another folder")
+    folder.mkdir(parents=True, exist_ok=True)
+    for path, text in texts.items():
+        path.write_text(text, encoding="utf-8")
+    return list(texts)

@@ -1,0 +1,126 @@
+"""The checks of what a set, a queue or a log returned, and which checks fit which workload. Pure."""
+
+from collections.abc import Collection
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from faultlab.checker.consistency import CONSISTENCY_MODELS
+from faultlab.contract.own_client import CLIENT_WORKLOADS
+from faultlab.contract.run import CheckRecord
+from faultlab_operator.common.formatting import names
+from faultlab_operator.judge.checks.isolation import ISOLATION
+from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
+from faultlab_operator.judge.checks.of_systems import INCOMPLETE
+from faultlab_operator.judge.checks.outcomes import as_record
+from faultlab_operator.judge.linearizability import as_evidence
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.own_client.contents import DUPLICATES, LOG_ORDER, OFFSETS, UNEXPECTED
+from faultlab_operator.systems.checks import Check, CheckOutcome, Violation
+from faultlab_operator.systems.damage import counted_damage
+
+
+class OfContents(NamedTuple):
+    """Decides a check by the run's `Contents`."""
+
+    workloads: tuple[str, ...]
+    one: str
+    """What follows the number of violations if that is 1."""
+    more: str
+
+
+_ALL: Final = ("set", "queue", "log")
+_NEEDS_ANY: Final = "Needs your own client with the workload `set`, `queue` or `log`."
+_NEEDS_A_LOG: Final = "Needs your own client with the workload `log`."
+
+CONTENT_CHECKS: Final = {
+    check.name: check
+    for check in (
+        Check(
+            name=UNEXPECTED,
+            question="Did the store return only values that a client had written?",
+            details=_NEEDS_ANY,
+            held="every value had been written",
+            violated="the store returned values that nobody had written",
+            anomaly="unexpectedValues",
+            by=OfContents(_ALL, "value came from nobody", "values came from nobody"),
+        ),
+        Check(
+            name=DUPLICATES,
+            question="Did each value come only once?",
+            details=f"{_NEEDS_ANY} Turn the driver's own retries off, or they may be the cause.",
+            held="no value came twice",
+            violated="values came more than once",
+            anomaly="duplicatedValues",
+            by=OfContents(_ALL, "value came more than once", "values came more than once"),
+        ),
+        Check(
+            name=OFFSETS,
+            question="Did each offset of a log hold one message only?",
+            details=_NEEDS_A_LOG,
+            held="each offset held one message",
+            violated="offsets held different messages",
+            anomaly="offsetReused",
+            by=OfContents(("log",), "message took another's offset", "messages took the offsets of others"),
+        ),
+        Check(
+            name=LOG_ORDER,
+            question="Did polls return messages in order without skipping one, and did sends go forward?",
+            details=_NEEDS_A_LOG,
+            held="no poll skipped a message",
+            violated="operations skipped messages or went back",
+            anomaly="logOutOfOrder",
+            by=OfContents(
+                ("log",),
+                "operation skipped a message or went back",
+                "operations skipped messages or went back",
+            ),
+        ),
+    )
+}
+_OF_ORDERS: Final[dict[str, Collection[str]]] = {
+    **dict.fromkeys(CONSISTENCY_MODELS, ("register", "list-append")),
+    **dict.fromkeys(LEVEL_CHECKS, ("list-append",)),
+    **dict.fromkeys(("linearizable", "promisedReads"), ("register",)),
+}
+"""The checks that search for an order of operations, each with the workloads that it fits."""
+_FITTING: Final[dict[str, Collection[str]]] = {
+    **_OF_ORDERS,
+    **{name: check.by.workloads for name, check in CONTENT_CHECKS.items()},
+    **dict.fromkeys(ISOLATION, ()),
+    "freshReads": ("set", "register", "list-append"),
+}
+"""Other checks fit every workload."""
+
+
+def misfit(name: str, workload: str | None) -> str:
+    """Why a load with this `workload` cannot answer the check; empty if it can."""
+    if workload is None:
+        needed = names(CONTENT_CHECKS[name].by.workloads) if name in CONTENT_CHECKS else ""
+        return needed and f"{name} is for your own client, and its workloads {needed}"
+    if workload in _FITTING.get(name, CLIENT_WORKLOADS):
+        return ""
+    instead = ", ".join(CLIENT_WORKLOADS[workload].checks)
+    return f"the workload {workload} cannot show {name}: write for example {instead}"
+
+
+def run_content_check(run: RecordedRun, gap_ns: int | None, name: str) -> CheckRecord:
+    """From `gap_ns` on, operations may be missing, such as the write of a value that was read."""
+    if run.contents is None:
+        return CheckRecord(name, "unknown", 0, 0.0, misfit(name, None), exercised=False)
+    found, by = run.contents.violations.get(name), CONTENT_CHECKS[name].by
+    if gap_ns is not None:
+        return CheckRecord(name, "unknown", 0, 0.0, INCOMPLETE)
+    if found is None:
+        return as_record(name, CheckOutcome(run.contents.checked), 0.0, "operation", None)
+    damage = counted_damage(found.total, by.one, by.more, [found.proof[-1].start])
+    outcome = CheckOutcome(run.contents.checked, Violation(found.message, found.proof, damage))
+    return as_record(name, outcome, 0.0, "operation", {"operations": list(map(as_evidence, found.proof))})
+
+
+def unless_the_client_is_suspect(found: CheckRecord, name: str, run: RecordedRun) -> CheckRecord:
+    """No order explains a read of a write that failed, but the client may have been wrong to call it so."""
+    if found.result != "fail" or name not in _OF_ORDERS or run.contents is None or not run.contents.refuted:
+        return found
+    message = f"a write that the client called failed was read, which may be why {found.message}"
+    return replace(found, result="unknown", message=message, damage=None)

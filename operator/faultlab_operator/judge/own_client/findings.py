@@ -1,0 +1,51 @@
+"""The doubts, figures and notes that a user's own client adds to a store's run. Pure."""
+
+from collections.abc import Iterator
+
+from faultlab.contract.lesson import Figure
+from faultlab.history.operations import UNEQUAL
+from faultlab_operator.common.formatting import counted, seconds
+from faultlab_operator.judge import doubts
+from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.own_client.contents import DUPLICATES
+from faultlab_operator.judge.own_client.ending import last_answers
+from faultlab_operator.judge.own_client.workloads import COLLECTIONS
+from faultlab_operator.judge.validity import failed_to_start
+
+
+def client_doubts(run: RecordedRun) -> Iterator[Reason]:
+    """Yields nothing for the lab's own clients."""
+    if run.contents is None or failed_to_start(run.record):
+        return
+    troubles, final_reads = run.client_notes
+    if mistake := next((each for each in troubles if each.what == "mistake"), None):
+        yield doubts.CLIENT_MISTAKE.about(mistake=mistake.message)
+    if restart := next((each for each in troubles if each.what == "restart"), None):
+        yield doubts.CLIENT_RESTARTED.about(why=restart.message)
+    if write := run.contents.refuted:
+        why = "it returned False" if write.error == UNEQUAL else f"of {write.error}"
+        yield doubts.FAILED_WRITE_READ.about(f=write.f, time=seconds(write.start), why=why)
+    if final_reads is not None and not last_answers(run.operations, final_reads):
+        yield doubts.FINAL_READS_UNANSWERED.about()
+
+
+def client_figures(run: RecordedRun) -> tuple[Figure, ...]:
+    """Duplicates are counted in every run, and fail only one that expects none."""
+    if run.contents is None or run.record.workload not in COLLECTIONS:
+        return ()
+    found = run.contents.violations.get(DUPLICATES)
+    return (Figure("duplicates", "Values that came more than once", found.total if found else 0),)
+
+
+def client_notes(run: RecordedRun) -> tuple[str, ...]:
+    found = run.contents.violations.get(DUPLICATES) if run.contents else None
+    expect = run.record.scenario_spec.expect
+    if found is None or any(
+        each.check == DUPLICATES or each.anomaly == "duplicatedValues" for each in expect
+    ):
+        return ()
+    return (
+        f"{counted(found.total, 'value')} came more than once. Drivers resend by themselves, so that fails a "
+        f"run only if it expects {DUPLICATES}.",
+    )

@@ -1,0 +1,108 @@
+"""Measures the workload `log`, with the checker that `faultlab test kafka` uses. Pure."""
+
+import math
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from faultlab.checker.logs import Logs, Violation
+from faultlab.contract.own_client import FinalReads
+from faultlab.history.operations import Operation
+from faultlab.intervals import Intervals
+from faultlab_operator.judge.lost_writes import Moment
+from faultlab_operator.judge.lost_writes.key_types import end_of
+from faultlab_operator.judge.own_client.contents import (
+    DUPLICATES,
+    LOG_ORDER,
+    OFFSETS,
+    UNEXPECTED,
+    Contents,
+    Found,
+)
+from faultlab_operator.judge.own_client.ending import Ending, kept_by, tested_by
+
+_CHECKS: Final = {"unsent": UNEXPECTED, "duplicate": DUPLICATES, "conflict": OFFSETS}
+"""By the kind of violation; the other kinds are those of LOG_ORDER."""
+_END: Final = 2**63
+_PAIRS_SHOWN: Final = 20
+
+
+def contents_of(
+    operations: Sequence[Operation], final_reads: FinalReads | None, moments: Mapping[str, Moment]
+) -> Contents:
+    logs = Logs(operations)
+    by_check: defaultdict[str, list[Violation]] = defaultdict(list)
+    refuted = None
+    for violation in (*logs.misplaced(), *logs.out_of_order()):
+        if violation.kind == "refused":
+            refuted = refuted or violation.operations[0]
+        else:
+            by_check[_CHECKS.get(violation.kind, LOG_ORDER)].append(violation)
+    violations = {
+        check: Found(len(found), found[0].message, tuple(map(_brief, found[0].operations)))
+        for check, found in by_check.items()
+    }
+    sends = [send for send in logs.sends.values() if send.outcome == "ok"]
+    ending = Ending(len(sends), ()) if final_reads is None else _ending(sends, logs.polls, final_reads)
+    kept = kept_by(ending, final_reads, tested_by(min(map(end_of, sends), default=math.inf), moments))
+    return Contents(kept, len(logs.polls), violations, refuted)
+
+
+def _brief(operation: Operation) -> Operation:
+    """The message of a violation names the pair that matters."""
+    if operation.f != "poll" or sum(map(len, operation.result.values())) <= _PAIRS_SHOWN:
+        return operation
+    return replace(operation, result={"count": sum(map(len, operation.result.values()))})
+
+
+class _FinalPolls:
+    """What each member has in the end."""
+
+    def __init__(self, polls: Sequence[Operation], final_reads: FinalReads) -> None:
+        self._last_part_ns = final_reads.last_part_ns
+        self.first_seen_ns: dict[tuple[str | None, int], int] = {}
+        """By key and message."""
+        self._last_seen: defaultdict[str | None, dict[tuple[str | None, int], tuple[int, int]]] = defaultdict(
+            dict
+        )
+        """By member, key and message: when, and at which offset."""
+        spans: defaultdict[tuple[str | None, str | None], list[tuple[int, int]]] = defaultdict(list)
+        for poll in (each for each in polls if each.start >= final_reads.began_ns):
+            pairs = poll.result[poll.key]
+            for offset, message in pairs:
+                self.first_seen_ns.setdefault((poll.key, message), poll.start)
+                self._last_seen[poll.last_member][poll.key, message] = poll.start, offset
+            if poll.start >= final_reads.last_part_ns:
+                first = poll.value[poll.key]
+                spans[poll.last_member, poll.key].append((first, max(first, pairs[-1][0]) if pairs else _END))
+        self._covered = {log: Intervals(sorted(each)) for log, each in spans.items()}
+        """By member and key: the offsets that the last part read. An empty poll covers all that follow."""
+        self.answering = {member for member, _ in spans}
+        self.members = self.answering | self._last_seen.keys()
+
+    def has(self, member: str | None, send: Operation) -> bool | None:
+        """Whether the member has the message; None if no poll tells."""
+        covered = self._covered.get((member, send.key), ())
+        if seen := self._last_seen[member].get((send.key, send.value)):
+            at_ns, offset = seen
+            return at_ns >= self._last_part_ns or offset not in covered
+        return False if send.result in covered else None
+
+
+def _ending(sends: Sequence[Operation], polls: Sequence[Operation], final_reads: FinalReads) -> Ending:
+    final = _FinalPolls(polls, final_reads)
+    missing, disputed, unread = [], 0, 0
+    latest_kept_ns, is_catching_up = -math.inf, False
+    for send in (each for each in sends if end_of(each) < final_reads.began_ns):
+        answers = {final.has(member, send) for member in final.members}
+        if True in answers:
+            disputed += False in answers
+            latest_kept_ns = send.start
+            is_catching_up |= final.first_seen_ns[send.key, send.value] >= final_reads.last_part_ns
+        elif False in answers:
+            missing.append(send)
+        else:
+            unread += 1
+    return Ending(len(sends), final.answering, missing, disputed, unread, is_catching_up, latest_kept_ns)

@@ -1,0 +1,154 @@
+"""Measures the workload `set`. Pure.
+
+A million values must fit into memory, so one pass keeps only ranges. A second pass fetches the adds that a
+verdict names, if there are any.
+"""
+
+import heapq
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from faultlab.checker.sets import unexpected_values
+from faultlab.contract.own_client import FinalReads
+from faultlab.history.operations import Operation
+from faultlab.intervals import Intervals
+from faultlab_operator.common.formatting import seconds
+from faultlab_operator.judge.lost_writes import Moment, Staleness, summary_of_staleness
+from faultlab_operator.judge.lost_writes.key_types import StaleRead, end_of
+from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, Contents, Found
+from faultlab_operator.judge.own_client.ending import Ending, kept_by, tested_by
+
+_GAPS_FOLLOWED: Final = 16
+"""How stale a read was is measured by the first value of so many of its gaps. It is a lower bound."""
+
+
+def _values(read: Operation) -> Intervals:
+    return Intervals(read.result["ranges"])
+
+
+def _brief(read: Operation) -> Operation:
+    """Without its values, which may be too many for a proof."""
+    return replace(read, result={"count": read.result["count"]})
+
+
+def _union(parts: Iterable[Intervals]) -> Intervals:
+    return Intervals(sorted(each for part in parts for each in part.ranges()))
+
+
+class _Scan:
+    """The first pass."""
+
+    def __init__(self, final_reads: FinalReads | None) -> None:
+        self._final_ns = math.inf if final_reads is None else final_reads.began_ns
+        self.acknowledged = Intervals()
+        """Before the final reads."""
+        self.refused = Intervals()
+        self.first_acknowledged_ns = math.inf
+        self.reads = 0
+        self.stale: list[tuple[Operation, list[int]]] = []
+        """Each with some of the values that it misses."""
+        self.repeated = Intervals()
+        self.first_repeated: Operation | None = None
+        self.finals: defaultdict[str | None, list[Operation]] = defaultdict(list)
+        self._due = Intervals()
+        self._not_yet_due: list[tuple[float, int]] = []
+
+    def watching(self, operations: Iterable[Operation]) -> Iterator[Operation]:
+        """Passes the operations on, which are ordered by start."""
+        waiting = self._not_yet_due
+        for operation in operations:
+            while waiting and waiting[0][0] < operation.start:
+                self._due.add(heapq.heappop(waiting)[1])
+            if operation.f != "add":
+                if operation.outcome == "ok":
+                    self._read(operation)
+            elif operation.outcome == "fail":
+                self.refused.add(operation.value)
+            elif (end_ns := end_of(operation)) < self._final_ns:
+                self.acknowledged.add(operation.value)
+                heapq.heappush(waiting, (end_ns, operation.value))
+                self.first_acknowledged_ns = min(end_ns, self.first_acknowledged_ns)
+            yield operation
+
+    def _read(self, read: Operation) -> None:
+        self.reads += 1
+        if missed := self._due - _values(read):
+            self.stale.append((_brief(read), [first for first, _ in missed.ranges()[:_GAPS_FOLLOWED]]))
+        if read.result["repeated"]:
+            self.repeated |= Intervals(read.result["repeated"])
+            self.first_repeated = self.first_repeated or read
+        if read.start >= self._final_ns:
+            self.finals[read.last_member].append(read)
+
+
+def contents_of(
+    operations: Sequence[Operation], final_reads: FinalReads | None, moments: Mapping[str, Moment]
+) -> Contents:
+    scan = _Scan(final_reads)
+    strange, first_strange = Intervals(), None
+    refuted = Intervals()
+    for read, values in unexpected_values(scan.watching(operations), "add", _values):
+        refuted |= values & scan.refused
+        if invented := values - scan.refused:
+            strange |= invented
+            first_strange = first_strange or (read, next(iter(invented)))
+    ending, missing = _ending(scan, final_reads)
+    missed = Intervals.of(value for _, values in scan.stale for value in values)
+    adds, latest_kept_ns = _adds(operations, missing | missed | refuted, missing)
+    ending = ending._replace(missing=[adds[value] for value in missing], latest_kept_ns=latest_kept_ns)
+    kept = kept_by(ending, final_reads, tested_by(scan.first_acknowledged_ns, moments))
+
+    violations = {}
+    if first_strange:
+        read, value = first_strange
+        message = f"{_said(read)} has {value}, which no client had added"
+        violations[UNEXPECTED] = Found(len(strange), message, (_brief(read),))
+    if twice := scan.first_repeated:
+        message = f"{_said(twice)} has {twice.result['repeated'][0][0]} more than once"
+        violations[DUPLICATES] = Found(len(scan.repeated), message, (_brief(twice),))
+    first_refuted = adds[next(iter(refuted))] if refuted else None
+    return Contents(kept._replace(staleness=_staleness(scan, adds)), scan.reads, violations, first_refuted)
+
+
+def _said(read: Operation) -> str:
+    return f"the read from {read.last_member} at {seconds(read.start)}"
+
+
+def _ending(scan: _Scan, final_reads: FinalReads | None) -> tuple[Ending, Intervals]:
+    """Returns it without `missing`, and the values of those writes."""
+    from_ns = math.inf if final_reads is None else final_reads.last_part_ns
+    last = {member: _values(reads[-1]) for member, reads in scan.finals.items() if reads[-1].start >= from_ns}
+    if not last:
+        return Ending(len(scan.acknowledged), ()), Intervals()
+    somewhere = _union(last.values()) & scan.acknowledged
+    disputed = _union(somewhere - values for values in last.values())
+    earlier = [read for reads in scan.finals.values() for read in reads if read.start < from_ns]
+    # A store that has only just begun to answer is compared with its first answers.
+    earlier = earlier or [reads[0] for reads in scan.finals.values() if len(reads) > 1]
+    is_catching_up = not earlier or bool(somewhere - _union(map(_values, earlier)))
+    ending = Ending(
+        len(scan.acknowledged), last.keys(), disputed=len(disputed), is_catching_up=is_catching_up
+    )
+    return ending, scan.acknowledged - somewhere
+
+
+def _adds(
+    operations: Sequence[Operation], wanted: Intervals, missing: Intervals
+) -> tuple[dict[int, Operation], float]:
+    """The second pass. Returns the wanted adds by value, and when the latest began that is not missing."""
+    adds, latest_kept_ns = {}, -math.inf
+    for add in (each for each in (operations if wanted else ()) if each.f == "add"):
+        if add.value in wanted:
+            adds[add.value] = add
+        if add.outcome == "ok" and add.value not in missing:
+            latest_kept_ns = add.start
+    return adds, latest_kept_ns
+
+
+def _staleness(scan: _Scan, adds: Mapping[int, Operation]) -> Staleness:
+    stale = [StaleRead(read, min((adds[each] for each in values), key=end_of)) for read, values in scan.stale]
+    return summary_of_staleness(scan.reads, stale)

@@ -1,0 +1,161 @@
+"""The part of a LoadTest's spec that names the user's own client of a store."""
+
+from collections.abc import Mapping
+from typing import Annotated, ClassVar, Final
+
+from pydantic import Field
+
+from faultlab.contract.locustfile.files import LIMITS, MOST_FILES
+from faultlab.contract.own_client import CLIENT_WORKLOADS, DEFAULT_FILE
+from faultlab_operator.loads.locustfile import (
+    LONGEST_INLINE,
+    MOST_SECRETS,
+    MOST_VARIABLES,
+    ConfigMapName,
+    Contents,
+    FileName,
+    IndexUrl,
+    Locustfile,
+    RelativePath,
+    Requirement,
+    SecretSource,
+    Value,
+)
+from faultlab_operator.resources.base import Model, Rule
+from faultlab_operator.resources.containers import Image
+from faultlab_operator.resources.duration import Duration, cel_pattern
+
+
+class ClientConfigMap(Model):
+    """One key of a ConfigMap. Its other keys lie beside the file, as modules and as data."""
+
+    name: ConfigMapName = Field(description="A ConfigMap in this namespace.")
+    key: FileName = Field(default=DEFAULT_FILE, description="The key with the class Client.")
+
+
+def _between_1s_and_10m(field: str) -> Rule:
+    return Rule(
+        f"!self.{field}.matches('{cel_pattern()}') || "
+        f"(duration(self.{field}) >= duration('1s') && duration(self.{field}) <= duration('10m'))",
+        f"{field} must be at least 1s and at most 10m: write for example {field}: 1m",
+    )
+
+
+class Client(Model):
+    """For a system that speaks client: a Python file with your class `Client`, which has the methods of
+    the load's `workload`. `faultlab run --client FILE` fills in the files."""
+
+    inline: str | None = Field(
+        default=None, min_length=1, max_length=LONGEST_INLINE, description="The file's text."
+    )
+    config_map: ClientConfigMap | None = None
+    files: dict[str, Contents] | None = Field(
+        default=None,
+        max_length=MOST_FILES,
+        description=f"Text files by path, such as modules. With packedFiles: {LIMITS}.",
+    )
+    packed_files: dict[str, Contents] | None = Field(
+        default=None,
+        max_length=MOST_FILES,
+        description="Binary and large files by path, each as `gzip < FILE | base64` prints it.",
+    )
+    path: RelativePath | None = Field(
+        default=None,
+        description=f"The client's path among the files; {DEFAULT_FILE} when left out. Its text is inline, "
+        "or else one of them.",
+    )
+    working_directory: RelativePath | None = Field(
+        default=None, description="The folder among the files in which it runs; their root when left out."
+    )
+    requirements: Annotated[list[Requirement], Field(max_length=64)] | None = Field(
+        default=None,
+        description="The packages that it imports, such as the store's driver. pip installs them before the "
+        "load starts, unless the image has them all.",
+    )
+    env: dict[str, Value] | None = Field(
+        default=None, max_length=MOST_VARIABLES, description="Environment variables, as plain values by name."
+    )
+    secrets: Annotated[list[SecretSource], Field(max_length=MOST_SECRETS)] | None = Field(
+        default=None,
+        description="Environment variables from Secrets, read once when the load starts. They win over env, "
+        "and `PIP_INDEX_URL` replaces indexUrl.",
+    )
+    index_url: IndexUrl | None = Field(default=None, description="The package index; PyPI when left out.")
+    image: Image | None = Field(
+        default=None,
+        description="The load pod's image: one that you built FROM the lab's, with your packages.",
+    )
+    setup_timeout: Duration = Field(
+        default=Duration("1m"),
+        description="How long `setup` and a first write and read are repeated before the load fails.",
+    )
+    final_read_timeout: Duration = Field(
+        default=Duration("30s"),
+        description="How long the final reads are repeated while an acknowledged write is missing.",
+    )
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            "has(self.inline) ? !has(self.configMap) : "
+            "(has(self.configMap) || has(self.files) || has(self.packedFiles))",
+            "a client has one source: use `faultlab run --client FILE`, or write either inline or "
+            "configMap: {name: NAME}, or put it among the files",
+        ),
+        _between_1s_and_10m("setupTimeout"),
+        _between_1s_and_10m("finalReadTimeout"),
+    )
+
+    def as_locustfile(self) -> Locustfile:
+        """Its files, packages and variables travel as those of a Locust file do."""
+        path = self.path or (DEFAULT_FILE if self.config_map is None else self.config_map.key)
+        return Locustfile.model_validate(self.wire() | {"path": path})
+
+
+_DEFAULT_MIX: Final = {"read": 50, "write": 50}
+"""What the API server makes of a mix that was left out."""
+
+
+def weights_of(workload: str, mix: Mapping[str, int | None]) -> dict[str, int] | None:
+    """Returns the weights of the workload's operations; None if the mix was left out."""
+    written = {f: weight for f, weight in mix.items() if weight is not None}
+    if {f: weight for f, weight in written.items() if weight or f in _OF_CLIENTS} == _DEFAULT_MIX:
+        return None
+    defaults = CLIENT_WORKLOADS[workload].weights
+    weights = {f: written.get(f, default) for f, default in defaults.items()}
+    if weights.get("txn") == 0:  # The API server's default, and without it nothing is tested.
+        weights["txn"] = defaults["txn"]
+    return weights
+
+
+_OF_CLIENTS: Final = {"add": "set", "enqueue": "queue", "dequeue": "queue", "send": "log", "poll": "log"}
+"""The operations that only a client has, each with its workload."""
+_OF_THE_LAB: Final = ("append", "incr", "propose", "delete", "update", "order", "cancel")
+
+WITH_A_CLIENT: Final = (
+    Rule(
+        "!has(self.workload) || has(self.client)",
+        "a workload needs a client: use `faultlab run --client FILE`, or write client: {inline: CODE}",
+    ),
+    Rule(
+        "!has(self.client) || has(self.workload)",
+        f"a client needs a workload: write workload: with one of {', '.join(CLIENT_WORKLOADS)}",
+    ),
+    Rule(
+        "!has(self.client) || !(has(self.locustfile) || has(self.transactions) || has(self.fixedMap) || "
+        "has(self.keys.valueBytes) || !self.retries || !self.sessions)",
+        "locustfile, transactions, fixedMap, keys.valueBytes, retries and sessions do not apply to your own "
+        "client: leave them out",
+    ),
+    Rule(
+        " && ".join(
+            f"(!has(self.mix.{f}) || (has(self.workload) && self.workload == '{workload}'))"
+            for f, workload in _OF_CLIENTS.items()
+        )
+        + f" && (!has(self.workload) || (self.mix.{' + self.mix.'.join(_OF_THE_LAB)} == 0 && "
+        "(self.mix.cas == 0 || self.workload == 'register') && "
+        "(self.mix.txn == 0 || self.workload == 'list-append')))",
+        "the mix has an operation of another workload: write "
+        + "; ".join(f"{', '.join(each.weights)} for {name}" for name, each in CLIENT_WORKLOADS.items()),
+    ),
+)
+"""The rules of a LoadTest's spec that concern the user's own client."""

@@ -1,0 +1,36 @@
+"""What a scenario with the user's own client needs besides. Pure."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from faultlab.contract.own_client import SPEAKS
+from faultlab_operator.judge.checks.contents import misfit
+from faultlab_operator.judge.declared import ANOMALIES
+from faultlab_operator.loads.own_code import protocol_mismatch
+from faultlab_operator.scenario.resource import ScenarioSpec
+
+
+def has_client(spec: ScenarioSpec) -> bool:
+    return spec.load is not None and spec.load.client is not None
+
+
+def repeated_reads_s(spec: ScenarioSpec) -> float:
+    """How much longer than others its final reads may take: their time, a last read that hangs, and
+    ending the client's calls before and after them."""
+    if spec.load is None or spec.load.client is None:
+        return 0.0
+    return 10 + 1.5 * spec.load.client.final_read_timeout.seconds + 3 * spec.load.operation_timeout.seconds
+
+
+def client_errors(spec: ScenarioSpec, system: Mapping[str, Any] | None) -> Iterator[str]:
+    """Yields what does not fit together. `system` is the spec of the one under load, if that is known."""
+    if spec.load is None:
+        return
+    if system is not None and (
+        problem := protocol_mismatch(has_client(spec), system.get("speaks") == SPEAKS)
+    ):
+        yield problem
+        return
+    for index, each in enumerate(spec.expect or ()):
+        if problem := misfit(ANOMALIES.get(str(each.anomaly)) or str(each.check), spec.load.workload):
+            yield f"expect[{index}]: {problem}"

@@ -1,0 +1,64 @@
+"""A client in a ConfigMap, with a driver that the lab lacks and a login, finds what a restart loses."""
+
+import json
+from pathlib import Path
+
+import pytest
+import yaml
+
+from faultlab_cli.own_client.new import starter_files
+
+from tests.e2e.embedded_lab import EmbeddedLab
+from tests.e2e.lab import Lab
+from tests.unit.embedded.test_requirements import write_wheel
+
+pytestmark = [pytest.mark.e2e, pytest.mark.extended, pytest.mark.timeout(420)]
+PASSWORD = "marker-Zq81xw"
+LEADER = """
+    def leader(self):
+        import lab_driver
+        return "store-0"
+
+    def setup(self):
+        print("the password is", os.environ["API_TOKEN"])
+"""
+
+
+def test_a_redis_without_persistence_loses_what_a_client_added(
+    world_lab: Lab, namespace: str, tmp_path: Path
+) -> None:
+    if not isinstance(world_lab, EmbeddedLab):
+        pytest.skip("the driver's wheel lies on this machine")
+    files = starter_files("set")
+    code = {"client.py": files["client.py"] + LEADER}
+    metadata = {"name": "mine", "labels": {"faultlab.dev/load": "enabled"}}
+    world_lab.put(
+        namespace,
+        {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": code},
+        {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"API_TOKEN": PASSWORD}},
+    )
+    scenario = yaml.safe_load(files["scenario.yaml"])
+    spec = scenario["spec"]
+    spec["load"]["client"] = {
+        "configMap": {"name": "mine"},
+        # With `secrets` the command installs nothing, so the node does, as after `kubectl apply`.
+        "secrets": [{"name": "mine"}],
+        "requirements": ["lab-driver"],
+        "env": write_wheel(tmp_path / "wheels"),
+        "finalReadTimeout": "3s",
+    }
+    spec["timeline"][0]["at"] = "1s"
+    spec["timeline"][0]["fault"]["spec"] |= {"target": {"role": "leader"}, "duration": "4s"}
+    spec |= {"warmUp": {"duration": "2s"}, "settle": "2s"}
+    (tmp_path / "scenario.yaml").write_text(yaml.safe_dump(scenario))
+
+    out = tmp_path / "out"
+    code_of_run, verdict = world_lab.run(
+        tmp_path / "scenario.yaml", out, "-n", namespace, "--set", "env.APPENDONLY=no", timeout_s=300
+    )
+    assert (code_of_run, verdict.get("verdict")) == (1, "Fail"), (tmp_path / "out.log").read_text()
+    assert verdict["lostWrites"] > 0
+    assert verdict["leaderBefore"] == "store-0"
+    assert "Setup" in [phase["name"] for phase in json.loads((out / "run.json").read_text())["phases"]]
+    assert "the password is __MASKED__" in (out / "load.log").read_text()
+    assert not [file.name for file in out.iterdir() if PASSWORD.encode() in file.read_bytes()]

@@ -1,0 +1,71 @@
+"""`faultlab client`, and `faultlab run --client`, as far as they need no world."""
+
+from pathlib import Path
+
+import pytest
+
+from faultlab_cli.alternatives.variants import Request, as_requested
+from faultlab_cli.errors import CliError
+from faultlab_cli.own_client.check import members_of, without_faults, workload_of
+from faultlab_cli.own_client.new import write_starter
+from faultlab_cli.simulated.admission import Admission
+
+
+@pytest.fixture
+def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.chdir(tmp_path)
+    write_starter("log", tmp_path)
+    return tmp_path
+
+
+def _manifest(client: str = "client.py", **options):
+    request = Request(Path("scenario.yaml"), client=Path(client), **options)
+    return as_requested(request.load()[0], request).document
+
+
+def test_new_overwrites_nothing(project):
+    (project / "scenario.yaml").unlink()
+    with pytest.raises(CliError, match="exists already"):
+        write_starter("set", project)
+    assert not (project / "scenario.yaml").exists()
+    assert workload_of(project / "client.py") == "log"
+
+
+@pytest.mark.slow
+def test_a_client_travels_with_its_modules_variables_and_secrets(project):
+    (project / "mine.py").write_text("import helper\nclass Client: ...\n")
+    (project / "helper.py").write_text("TOPIC = 'lab'\n")
+    (project / "locust.conf").write_text("tags = a\n")
+    document = _manifest("mine.py", settings=("load.client.env.ACKS=1",), secrets=("login",))
+    assert document["spec"]["load"]["client"] == {
+        "inline": (project / "mine.py").read_text(),
+        "path": "mine.py",
+        "files": {"helper.py": "TOPIC = 'lab'\n"},
+        "requirements": ["redis"],
+        "env": {"ACKS": "1"},
+        "secrets": [{"name": "login"}],
+    }
+    Admission("faultlab").admit(document)
+
+
+@pytest.mark.slow
+def test_check_keeps_the_store_and_the_load_and_leaves_the_faults_out(project):
+    del project
+    whole = _manifest()
+    short = Admission("faultlab").admit(without_faults(whole))["spec"]
+    assert (short["timeline"], len(short["systems"])) == ([], 2)
+    assert short["load"]["client"]["inline"] == whole["spec"]["load"]["client"]["inline"]
+
+
+def test_a_client_needs_a_scenario_with_a_workload(project):
+    del project
+    with pytest.raises(CliError, match=r"write spec\.load\.workload"):
+        _manifest(settings=("load.workload=null",))
+    with pytest.raises(CliError, match=r"--client absent\.py"):
+        _manifest("absent.py")
+
+
+@pytest.mark.parametrize("option", ["redis", ":1", "a:0", "a:70000", "a:²"])
+def test_a_member_needs_a_host_and_a_port(option):
+    with pytest.raises(CliError, match="write HOST:PORT"):
+        members_of([option])

@@ -1,0 +1,137 @@
+"""When the final reads of a user's own client prove a loss, and what else the judge makes of such a run."""
+
+import time
+from collections.abc import Iterable, Sequence
+
+import msgspec
+import pytest
+
+from faultlab.contract.own_client import FINAL_READS, FinalReads
+from faultlab.contract.run import FaultRecord, VerdictDocument
+from faultlab.history.events import Event
+from faultlab.intervals import Intervals
+from faultlab_operator.judge.linearizability import faultlab_checker
+from faultlab_operator.judge.loaded_run import load_run
+from faultlab_operator.judge.verdict import judge
+from faultlab_operator.runs import limits
+
+from tests.unit.operator.judge.sample import MS, S, Sample, at
+from tests.unit.workloads.load.own_client.runs import check, record_of
+
+KEPT = "acknowledgedWritesKept"
+ALL = range(1, 11)
+Read = tuple[str, float, Iterable[int]]
+"""A member, the second of the read, and the values that it shows."""
+
+
+def _operation(made: Sample, member: str, at_ns: int, f: str, key: str, value=None, result=None) -> None:
+    process = len(made.history)
+    made.history.append(Event(process, "invoke", f, key, value, at_ns, member=member))
+    made.history.append(Event(process, "ok", f, key, result, at_ns + MS // 10, member=member))
+
+
+def _write(made: Sample, member: str, at_ns: int, value: int) -> None:
+    f, key = ("add", "set") if made.record.workload == "set" else ("send", "g")
+    _operation(made, member, at_ns, f, key, value, value)
+
+
+def _read(made: Sample, member: str, at_ns: int, values: Iterable[int]) -> None:
+    shown = Intervals.of(values)
+    if made.record.workload == "set":
+        result = {"count": len(shown), "ranges": shown.ranges(), "repeated": []}
+        _operation(made, member, at_ns, "read", "set", None, result)
+    else:
+        _operation(made, member, at_ns, "poll", "g", {"g": 0}, {"g": [[each, each] for each in shown]})
+        _operation(made, member, at_ns + MS, "poll", "g", {"g": max(shown, default=0) + 1}, {"g": []})
+
+
+def _ended(made: Sample, down: Sequence[str] = ()) -> Sample:
+    """The final reads last from 20 s to 50 s."""
+    note = msgspec.to_builtins(FinalReads(20 * S, 40 * S, tuple(down)))
+    made.history.append(Event("nemesis", "info", FINAL_READS, None, note, 50 * S))
+    return made
+
+
+def _run(workload: str, reads: Sequence[Read]) -> Sample:
+    """`a` acknowledges ten values."""
+    made = Sample(record_of(workload, [KEPT]))
+    for value in ALL:
+        _write(made, "a", value * S, value)
+    for member, second, values in reads:
+        _read(made, member, int(second * S), values)
+    return made
+
+
+def _judged(made: Sample, folder) -> VerdictDocument:
+    return judge(load_run(made.write(folder)), faultlab_checker, time.monotonic() + 600)
+
+
+HOLE = [1, 2, 3, 9, 10]
+ENDINGS = {
+    "all is there": ([("a", 21, ALL), ("a", 45, ALL)], (), "pass"),
+    "it came late": ([("a", 21, HOLE), ("a", 45, ALL)], (), "pass"),
+    "it stays away": ([("a", 21, HOLE), ("a", 45, HOLE)], (), "fail"),
+    "a deposed leader drops it too": ([("a", 21, ALL), ("a", 45, HOLE), ("b", 45, HOLE)], (), "fail"),
+    "it is still catching up": ([("a", 21, [1]), ("a", 45, [1, 2, 3])], (), "unknown"),
+    "it answered once, and then no more": ([("a", 21, [])], (), "unknown"),
+    "it has only just begun to answer": ([("a", 49, [1])], (), "unknown"),
+    "members disagree": ([("a", 21, ALL), ("a", 45, ALL), ("b", 45, HOLE)], (), "unknown"),
+    "the writer refuses reads, and later writes are there": ([("b", 21, HOLE), ("b", 45, HOLE)], (), "fail"),
+    "the writer is down": ([("b", 21, HOLE), ("b", 45, HOLE)], ("a",), "unknown"),
+    "only a stale copy answers": ([("b", 21, [1, 2]), ("b", 45, [1, 2])], (), "unknown"),
+    "another member is down": ([("a", 21, HOLE), ("a", 45, HOLE)], ("b",), "fail"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workload", ["set", "log"])
+@pytest.mark.parametrize("ending", ENDINGS)
+def test_a_write_is_lost_only_if_the_end_of_the_final_reads_proves_it(tmp_path, workload, ending):
+    reads, down, result = ENDINGS[ending]
+    verdict = _judged(_ended(_run(workload, reads), down), tmp_path)
+    assert check(verdict, KEPT).result == result
+    assert verdict.lost_writes == (5 if result == "fail" else 0)
+
+
+def test_without_final_reads_nothing_is_lost_and_nothing_passes(tmp_path):
+    verdict = _judged(_run("set", [("a", 15, [])]), tmp_path)
+    assert check(verdict, KEPT).result == "unknown"
+
+
+def test_a_long_history_is_judged_like_a_short_one(tmp_path, monkeypatch):
+    made = _ended(_run("set", ENDINGS["it stays away"][0]))
+    short = _judged(made, tmp_path)
+    monkeypatch.setattr(limits, "IN_MEMORY_BYTES", 0)
+    long = _judged(made, tmp_path)
+    assert (long.reasons, check(long, KEPT).evidence) == (short.reasons, check(short, KEPT).evidence)
+
+
+def _killed(made: Sample, at_ns: int) -> None:
+    times = at(at_ns), at(at_ns), at(at_ns + 4 * S), at(at_ns + 4 * S)
+    made.change(faults=(FaultRecord("kill", "ProcessFault", *times, action="kill"),))
+
+
+@pytest.mark.parametrize(("taken_s", "result"), [(2, "unknown"), (8, "pass")])
+def test_a_queue_that_was_empty_at_the_fault_proves_nothing(tmp_path, taken_s, result):
+    made = Sample(record_of("queue", [KEPT]))
+    _killed(made, 5 * S)
+    _operation(made, "a", S, "enqueue", "queue", 1, 1)
+    _operation(made, "a", taken_s * S, "dequeue", "queue", None, 1)
+    _operation(made, "a", 45 * S, "dequeue", "queue")
+    assert check(_judged(_ended(made), tmp_path), KEPT).result == result
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("successor", "failover_ms"), [("store-1", 1504), ("store-0", None)])
+def test_a_failover_is_the_gap_in_the_writes_that_lasted(tmp_path, successor, failover_ms):
+    """The old leader goes on acknowledging from 6 s to 7.5 s, and these writes are lost."""
+    made = Sample(record_of("set", [KEPT]))
+    _killed(made, 6 * S)
+    made.say("LeaderElected", 0, subject="store-0")
+    made.say("LeaderLost", 7 * S, subject="store-0")
+    made.say("LeaderElected", 7900 * MS, subject=successor)
+    for value in range(2500):
+        _write(made, f"store-{value % 2}", value * 4 * MS, value)
+    for second in (21, 45):
+        _read(made, "store-0", second * S, [*range(1500), *range(1875, 2500)])
+    assert _judged(_ended(made), tmp_path).failover_ms == failover_ms

@@ -1,0 +1,97 @@
+"""What the operator, the load and the judge agree on about a user's own client (`speaks: client`).
+
+| workload | `f` | key | value | result |
+|---|---|---|---|---|
+| set | add | `set` | the value | |
+| | read | `set` | | a `SetRead` |
+| queue | enqueue | `queue` | the value | |
+| | dequeue | `queue` | | the value, or null |
+| log | send | a log | the value | its offset |
+| | poll | a log | `{key: offset}` | `{key: [[offset, value], ...]}` |
+
+The histories of `register` and `list-append` are those of the lab's own clients. The process `nemesis` adds
+a `ClientTrouble` under the `f` TROUBLE, and the `FinalReads` under FINAL_READS.
+"""
+
+from collections.abc import Mapping
+from typing import Final, Literal, NamedTuple, TypedDict
+
+import msgspec
+
+SPEAKS: Final = "client"
+DEFAULT_FILE: Final = "client.py"
+LOG_FILE: Final = "load.log"
+LONGEST_LOG: Final = 2 * 1024**2
+"""Bytes. Later lines are dropped."""
+
+WorkloadName = Literal["set", "register", "queue", "log", "list-append"]
+
+
+class ClientWorkload(NamedTuple):
+    """What `workload` chooses."""
+
+    methods: Mapping[str, tuple[str, ...]]
+    """The methods that a client needs besides `open`, with their parameters."""
+    weights: Mapping[str, int]
+    """The default mix."""
+    checks: tuple[str, ...]
+    """What a scenario without `expect` checks."""
+
+
+_KEPT: Final = ("acknowledgedWritesKept", "noUnexpectedValues")
+
+CLIENT_WORKLOADS: Final[Mapping[str, ClientWorkload]] = {
+    # A read returns the whole set, so reads are rare.
+    "set": ClientWorkload({"add": ("value",), "read": ()}, {"add": 98, "read": 2}, _KEPT),
+    "register": ClientWorkload(
+        {"get": ("key",), "put": ("key", "value")}, {"read": 50, "write": 35, "cas": 15}, ("linearizable",)
+    ),
+    # The queue grows, or a fault would find nothing to lose.
+    "queue": ClientWorkload({"enqueue": ("value",), "dequeue": ()}, {"enqueue": 55, "dequeue": 45}, _KEPT),
+    "log": ClientWorkload(
+        {"send": ("key", "value"), "poll": ("key", "offset")},
+        {"send": 70, "poll": 30},
+        (*_KEPT, "oneValuePerOffset", "logInOrder"),
+    ),
+    "list-append": ClientWorkload(
+        {"txn": ("steps",)}, {"txn": 80, "read": 20}, ("acknowledgedWritesKept", "serializable")
+    ),
+}
+OPTIONAL_METHODS: Final[Mapping[str, tuple[str, ...]]] = {
+    "setup": (),
+    "close": (),
+    "leader": (),
+    "failed": ("error",),
+    "cas": ("key", "old", "new"),
+}
+
+
+class SetRead(TypedDict):
+    """The result of a set's read. Values are consecutive, so ranges keep the history short."""
+
+    count: int
+    ranges: list[list[int]]
+    """The first and the last value of each run of consecutive ones, in order."""
+    repeated: list[list[int]]
+    """Likewise, the values that it had more than once."""
+
+
+TROUBLE: Final = "client"
+FINAL_READS: Final = "finalReads"
+
+
+class ClientTrouble(msgspec.Struct, frozen=True):
+    """Operations went wrong because of the client, and not because of the store."""
+
+    what: Literal["mistake", "restart"]
+    message: str
+
+
+class FinalReads(msgspec.Struct, frozen=True, rename="camel"):
+    """Recorded once the final reads have shown every write, or their time is over."""
+
+    began_ns: int
+    last_part_ns: int
+    """Only reads that began from this time on show how the store ended."""
+    down: tuple[str, ...] = ()
+    """The members that answered no read then, and whose port was closed."""

@@ -1,0 +1,236 @@
+"""The process in which the user's client runs: `python -m faultlab.load.own_client.host SETTINGS`.
+
+It imports the file, and reports on the control socket. Then the load sends it one socket for each client,
+which gets a thread and an instance of its own. So a driver may block, in C too, and a call that never returns
+costs only that thread. All coroutines run on one event loop. The process ends with the control socket.
+
+Messages are lines of JSON. A request is `[method, arguments, timeout in seconds]`, and a reply is one of:
+
+| reply | meaning |
+|---|---|
+| `["ok", result]` | it returned |
+| `["failed", text]` | it raised an error for which `failed` is true |
+| `["unknown", text]` | it raised another |
+| `["mistake", text]` | the client is wrong, and nobody knows the outcome |
+
+It imports no package that the client's requirements might bring in another version.
+"""
+
+import asyncio
+import concurrent.futures
+import importlib.util
+import inspect
+import json
+import os
+import resource
+import socket
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Awaitable, Mapping
+from contextlib import suppress
+from importlib.machinery import SourceFileLoader
+from pathlib import Path
+from typing import Any, Final
+
+from faultlab.load.own_client.results import LONGEST_TEXT, Mistake, checked
+
+CLOSE_TIMEOUT_S: Final = 5.0
+LAST_CLOSE_S: Final = 2.0
+"""How long clients may take to close before the process ends."""
+MOST_TRACEBACKS: Final = 50
+_BASE_CLASSES: Final = "faultlab.client"
+
+
+class _Late(Exception):
+    """A coroutine was cancelled at its timeout."""
+
+
+class Host:
+    """Serves the instances of one class."""
+
+    def __init__(self, file: Path, root: Path) -> None:
+        self._file, self._root = file, root
+        self._class: Any = None
+        self.methods: list[str] = []
+        self._loop = asyncio.new_event_loop()
+        self._threads: set[threading.Thread] = set()
+        self._logged: set[str] = set()
+        threading.Thread(target=self._loop.run_forever, daemon=True).start()
+
+    def load(self, required: Mapping[str, list[str]], optional: Mapping[str, list[str]]) -> None:
+        """Imports the file, and checks the methods against their parameters. Raises Mistake."""
+        name = self._file.stem
+        loader = SourceFileLoader(name, str(self._file))
+        spec = importlib.util.spec_from_file_location(name, self._file, loader=loader)
+        assert spec is not None, "it has a loader"
+        module = importlib.util.module_from_spec(spec)
+        sys.modules.setdefault(name, module)  # A file named queue.py must not replace Python's module.
+        try:
+            loader.exec_module(module)
+        except BaseException as error:
+            raise Mistake(self._describe("the import", error)) from error
+        self._class = getattr(module, "Client", None)
+        if not inspect.isclass(self._class):
+            raise Mistake(f"{self._file.name} has no class Client: give your class that name")
+        if not _accepts(self._class, 0):
+            raise Mistake("the lab calls Client() without arguments: connect in open(self, member, members)")
+        for method, parameters in {**optional, **required}.items():
+            wanted = f"{method}({', '.join(['self', *parameters])})"
+            function = getattr(self._class, method, None)
+            if not callable(function) or getattr(function, "__module__", "") == _BASE_CLASSES:
+                if method in required:
+                    raise Mistake(f"Client has no method {method}: write def {wanted}")
+                continue
+            has_self = inspect.isfunction(inspect.getattr_static(self._class, method))
+            if not _accepts(function, has_self + len(parameters)):
+                raise Mistake(f"Client.{method} has other parameters than the lab passes: write def {wanted}")
+            self.methods.append(method)
+
+    def accept(self, control: socket.socket) -> None:
+        """Returns when the load has closed the control socket."""
+        while files := socket.recv_fds(control, 1, 1)[1]:
+            os.set_inheritable(files[0], False)
+            connection = socket.socket(fileno=files[0])
+            connection.setblocking(True)
+            # The greeting shows the load that neither the interpreter nor the event loop is stuck.
+            asyncio.run_coroutine_threadsafe(asyncio.sleep(0), self._loop).result()
+            thread = threading.Thread(target=self._serve, args=(connection,), daemon=True)
+            self._threads.add(thread)
+            thread.start()
+        deadline = time.monotonic() + LAST_CLOSE_S
+        for thread in list(self._threads):
+            thread.join(max(deadline - time.monotonic(), 0))
+
+    def _serve(self, connection: socket.socket) -> None:
+        """Greets with the number of clients that have not ended, and serves one until the load hangs up."""
+        client = None
+        with suppress(OSError), connection, connection.makefile("rb") as requests:
+            send(connection, "ok", len(self._threads))
+            for line in requests:
+                method, arguments, timeout_s = json.loads(line)
+                try:
+                    if client is None:
+                        client = self._class()
+                    reply = "ok", self._call(client, method, arguments, timeout_s)
+                except BaseException as error:
+                    reply = self._classify(client, method, error, timeout_s)
+                send(connection, *reply)
+        if client is not None and "close" in self.methods:
+            try:
+                self._call(client, "close", [], CLOSE_TIMEOUT_S)
+            except BaseException as error:
+                self._describe("close", error)
+        self._threads.discard(threading.current_thread())
+
+    def _call(self, client: Any, method: str, arguments: list[Any], timeout_s: float) -> Any:
+        # The client may fill in the steps that it was given, and the result is compared with them.
+        given = [[list(step) for step in arguments[0]]] if method == "txn" else arguments
+        if method == "failed" and not arguments:  # The trial asks what it makes of a timeout.
+            given = [TimeoutError("timed out")]
+        result = getattr(client, method)(*given)
+        if inspect.isasyncgen(result) and method in ("read", "poll"):
+            result = _listed(result)
+        if inspect.isawaitable(result):
+            result = self._wait(result, timeout_s)
+        return checked(method, arguments, result)
+
+    def _wait(self, result: Awaitable[Any], timeout_s: float) -> Any:
+        future = asyncio.run_coroutine_threadsafe(_outcome(result), self._loop)
+        if not concurrent.futures.wait([future], timeout_s).done:
+            future.cancel()
+            raise _Late
+        value, error = future.result()
+        if error is not None:
+            raise error
+        return value
+
+    def _classify(self, client: Any, method: str, error: BaseException, timeout_s: float) -> tuple[str, str]:
+        if isinstance(error, Mistake):
+            return "mistake", str(error)
+        if isinstance(error, _Late):
+            return "unknown", f"{method} did not return within {timeout_s:g} s"
+        text = self._describe(method, error)
+        if isinstance(error, NameError | ImportError):  # No state of the store leads to these.
+            return "mistake", text
+        if client is not None and "failed" in self.methods and method != "failed":
+            try:
+                if self._call(client, "failed", [error], timeout_s):
+                    return "failed", text
+            except BaseException as other:
+                self._describe("failed", other)
+        return "unknown", text
+
+    def _describe(self, during: str, error: BaseException) -> str:
+        """Names the error and its innermost line in the user's files. Logs the first traceback of a kind."""
+        frames = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]
+        if isinstance(error, SyntaxError):
+            frames.append((error.filename or "", error.lineno or 0))
+        own = [(name, line) for name, line in frames if self._is_own(name)]
+        where = f" ({os.path.relpath(own[-1][0], self._file.parent)}, line {own[-1][1]})" if own else ""
+        kind = f"{type(error).__name__} in {during}{where}"
+        if kind not in self._logged and len(self._logged) < MOST_TRACEBACKS:
+            self._logged.add(kind)
+            print("".join(traceback.format_exception(error)), end="", file=sys.stderr)
+        words = ""
+        with suppress(Exception):
+            words = str(error)[:LONGEST_TEXT]
+        if isinstance(error, ModuleNotFoundError):
+            words += "; name its package in load.client.requirements, or send your own module with --include"
+        return f"{kind}: {words}".removesuffix(": ")
+
+    def _is_own(self, file_name: str) -> bool:
+        is_installed = "/site-packages/" in file_name or file_name.startswith(os.path.dirname(__file__))
+        return file_name.startswith(f"{self._root}/") and not is_installed
+
+
+async def _outcome(result: Awaitable[Any]) -> tuple[Any, BaseException | None]:
+    """A SystemExit that left the task would end the loop for all clients."""
+    try:
+        return await result, None
+    except BaseException as error:
+        return None, error
+
+
+async def _listed(values: Any) -> list[Any]:
+    return [value async for value in values]
+
+
+def _accepts(function: Any, arguments: int) -> bool:
+    try:
+        inspect.signature(function, follow_wrapped=False).bind(*[None] * arguments)
+    except TypeError:
+        return False
+    except ValueError:  # It is written in C, and has no signature.
+        pass
+    return True
+
+
+def send(connection: socket.socket, kind: str, value: Any) -> None:
+    connection.sendall(json.dumps([kind, value]).encode() + b"\n")
+
+
+def main() -> None:
+    settings = json.loads(sys.argv.pop())
+    control = socket.socket(fileno=settings["control"])
+    control.setblocking(True)
+    control.set_inheritable(False)
+    with suppress(ValueError, OSError):  # Each call that hangs keeps its sockets.
+        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (min(most, 65_536), most))
+    sys.path[:0] = settings["path"]
+    host = Host(Path(settings["file"]), Path(settings["root"]))
+    with suppress(ConnectionError):
+        try:
+            host.load(settings["required"], settings["optional"])
+        except Mistake as mistake:
+            send(control, "mistake", str(mistake))
+        else:
+            send(control, "ok", host.methods)
+            host.accept(control)
+    os._exit(0)  # A driver's threads would keep the process alive.
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,61 @@
+"""Asks the client's `leader` at each member, again and again. The operator runs no code of a user's."""
+
+import math
+import time
+from collections.abc import Callable, Sequence
+from contextlib import closing, suppress
+from typing import Final
+
+from faultlab.contract.addresses import bare_host, host_port
+from faultlab.contract.member import PeerAddress
+from faultlab.load.dialects import addresses
+from faultlab.load.dialects.contract import ClientError, Connect
+
+INTERVAL_S: Final = 0.2
+AFTER_ERROR_S: Final = 0.5
+REMEMBERED_S: Final = 2.0
+"""One call that fails says nothing of the leader, so the answer before it counts for this long."""
+
+
+def member_named(answer: str, members: Sequence[PeerAddress]) -> str | None:
+    """Returns the pod that `kafka-0`, `kafka-0.kafka:9092` or `10.0.0.7:9092` means; None if none."""
+    without_port = bare_host(answer.rpartition(":")[0] or answer)
+    for matches_port in (True, False):  # Members on one machine differ only by their ports.
+        for member in members:
+            name, host = addresses.pod_name(member), addresses.current(member.host) or ""
+            if matches_port and answer in (name, host_port(host, member.client_port)):
+                return name
+            if not matches_port and (
+                host in (answer, without_port) or name == without_port.partition(".")[0]
+            ):
+                return name
+    return None
+
+
+class Leaders:
+    """Each member's view of who leads."""
+
+    def __init__(self, members: Sequence[PeerAddress], connect: Connect, timeout_s: float) -> None:
+        self._members, self._connect, self._timeout_s = members, connect, timeout_s
+        self._answers: dict[str, tuple[str | None, float]] = {}
+        self._ended_at = math.inf
+        """From then on the views stay as they were."""
+
+    def views(self) -> dict[str, str | None]:
+        """See `LoadStatus.leaders`. Members that have not answered lately are left out."""
+        oldest = min(time.monotonic(), self._ended_at) - REMEMBERED_S - self._timeout_s
+        return {member: leader for member, (leader, at) in self._answers.items() if at >= oldest}
+
+    def watch(self, member: PeerAddress, goes_on: Callable[[], bool], sleep: Callable[[float], None]) -> None:
+        """Asks at one member for as long as `goes_on`."""
+        while goes_on():
+            with suppress(ClientError), closing(self._connect(member, self._timeout_s)) as connection:
+                while goes_on():
+                    answer = connection.request(("leader",), self._timeout_s).value
+                    if isinstance(answer, Exception):
+                        break
+                    leader = member_named(answer, self._members) if answer else None
+                    self._answers[addresses.pod_name(member)] = leader, time.monotonic()
+                    sleep(INTERVAL_S)
+            sleep(AFTER_ERROR_S)
+        self._ended_at = min(time.monotonic(), self._ended_at)

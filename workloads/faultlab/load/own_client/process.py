@@ -1,0 +1,276 @@
+"""The load's side of `host`: it starts that process, replaces it if it must, and opens clients in it."""
+
+import json
+import logging
+import os
+import socket
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import IO, Any, Final, NamedTuple
+
+import hiredis
+import msgspec
+
+from faultlab.contract.addresses import host_port
+from faultlab.contract.member import PeerAddress
+from faultlab.contract.own_client import CLIENT_WORKLOADS, OPTIONAL_METHODS, ClientTrouble
+from faultlab.load.dialects import addresses
+from faultlab.load.dialects.contract import ClientError, Indefinite, NotSent, Reply
+from faultlab.load.dialects.wires import wire_of
+from faultlab.load.own_client.results import Mistake
+from faultlab.load.service.masking import SECRETS
+
+log = logging.getLogger("faultlab.client")
+
+IMPORT_TIMEOUT_S: Final = 60.0
+SILENT_S: Final = 5.0
+"""A process that neither greets nor answers anybody for this long is stuck as a whole."""
+MOST_HANGING: Final = 300
+"""Calls that the load has given up, and that still have a thread. One more replaces the process."""
+END_TIMEOUT_S: Final = 3.0
+LONGEST_ERROR: Final = 400
+LONGEST_LINE: Final = 65_536
+
+
+class ClientCode(NamedTuple):
+    """A client's file, and what its process needs."""
+
+    file: Path
+    root: Path
+    """The folder with all of the user's files."""
+    workload: str
+    path: Sequence[str] = ()
+    """Where to look for modules after the file's own folder and the working directory."""
+    env: Mapping[str, str] = {}
+
+
+def shortened(text: str) -> str:
+    """Returns a client's text on one line, without secrets."""
+    return " ".join(SECRETS.mask(text).encode(errors="replace").decode().split())[:LONGEST_ERROR]
+
+
+class _Lines:
+    """A socket that carries lines of JSON. Deadlines are moments of `time.monotonic()`."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self._wire = wire_of(connection)
+
+    def send(self, message: Any, deadline: float) -> None:
+        self._wire.send(msgspec.json.encode(message) + b"\n", deadline)
+
+    def receive(self, deadline: float) -> tuple[str, Any]:
+        """Raises OSError. Only one line is ever on its way."""
+        chunks = [b""]
+        while not chunks[-1].endswith(b"\n"):
+            chunks.append(self._wire.receive(1 << 16, deadline))
+            if not chunks[-1]:
+                raise ConnectionError("the client's process ended")
+        # Unlike msgspec, Python's parser takes the half characters that an error's text may have.
+        kind, value = json.loads(b"".join(chunks))
+        return kind, value
+
+    def close(self) -> None:
+        self._wire.close()
+
+
+class ClientProcess:
+    """One for each worker. It works with threads, and with gevent's greenlets."""
+
+    def __init__(
+        self, code: ClientCode, members: Sequence[PeerAddress], on_trouble: Callable[[ClientTrouble], None]
+    ) -> None:
+        self._code, self._members = code, members
+        self.on_trouble = on_trouble
+        self.methods: frozenset[str] = frozenset()
+        """Those that the client has; known after `start`."""
+        self.connections: set[Connection] = set()
+        """The open ones."""
+        self.heard_at = 0.0
+        """When the process last answered anybody."""
+        self._process: subprocess.Popen[bytes] | None = None
+        self._control: socket.socket | None = None
+        self._output: threading.Thread | None = None
+        self._replacing = threading.Lock()
+
+    def start(self) -> None:
+        """Starts the process, which imports the file. Raises Mistake."""
+        code = self._code
+        control, theirs = socket.socketpair()
+        settings = {
+            "control": theirs.fileno(),
+            "file": str(code.file),
+            "root": str(code.root),
+            "path": [os.path.abspath(each) for each in (str(code.file.parent), ".", *code.path) if each],
+            "required": {"open": ("member", "members"), **CLIENT_WORKLOADS[code.workload].methods},
+            "optional": {
+                name: parameters
+                for name, parameters in OPTIONAL_METHODS.items()
+                if name != "cas" or code.workload == "register"
+            },
+        }
+        # -P: the user's modules must not replace those that the process itself imports.
+        command = [sys.executable, "-u", "-P", "-m", f"{__package__}.host", json.dumps(settings)]
+        with theirs:
+            process = subprocess.Popen(
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                pass_fds=[theirs.fileno()],
+                env=os.environ | {name: value for name, value in code.env.items() if name != "PYTHONPATH"},
+            )
+        self._output = threading.Thread(target=_log_output, args=(process.stdout,), daemon=True)
+        self._output.start()
+        report = _Lines(control.dup())
+        try:
+            kind, value = report.receive(time.monotonic() + IMPORT_TIMEOUT_S)
+        except TimeoutError:
+            kind, value = "mistake", f"importing {code.file.name} took more than {IMPORT_TIMEOUT_S:.0f} s"
+        except OSError:
+            kind, value = "mistake", f"importing {code.file.name} ended its process"
+        finally:
+            report.close()
+        control.setblocking(False)
+        self._process, self._control, self.heard_at = process, control, time.monotonic()
+        if kind != "ok":
+            self.stop()
+            raise Mistake(shortened(value))
+        self.methods = frozenset(value)
+
+    def stop(self, timeout_s: float = END_TIMEOUT_S) -> None:
+        """Ends the process. Until the timeout, clients may finish their `close`. Repeatable."""
+        process, control, output = self._process, self._control, self._output
+        self._process = self._control = None
+        if process is None or control is None or output is None:
+            return
+        control.close()
+        with suppress(subprocess.TimeoutExpired):
+            process.wait(timeout_s)
+        process.kill()
+        process.wait()
+        output.join(END_TIMEOUT_S)
+
+    def connect(self, member: PeerAddress, timeout_s: float) -> "Connection":
+        """Opens a new instance of the client. Raises NotSent."""
+        # Drivers take longer to connect than to answer. This still fits `LoadConfig.longest_operation_s`.
+        timeout_s = 3 * timeout_s + 2
+        own = host_port(addresses.to_dial(member.host), member.client_port)
+        hosts = ((addresses.current(each.host), each.client_port) for each in self._members)
+        everybody = [host_port(host, port) for host, port in hosts if host is not None]
+        deadline = time.monotonic() + timeout_s
+        connection = self._greeted(deadline)
+        try:
+            reply = connection.request(("open", own, everybody), timeout_s)
+        except ClientError as error:
+            raise NotSent(str(error)) from error
+        if isinstance(reply.value, hiredis.ReplyError):
+            connection.close()
+            raise NotSent(str(reply.value))
+        return connection
+
+    def release_hanging_calls(self) -> None:
+        """Replaces the process if a call that the load has given up may still hold something of the store's,
+        such as a queue's messages. Only for a time when no user runs."""
+        process, deadline = self._process, time.monotonic() + SILENT_S
+        with suppress(ClientError):
+            while time.monotonic() < deadline:  # A client that is only closing gets the time for that.
+                connection = self._greeted(time.monotonic() + SILENT_S)
+                connection.close()
+                if connection.hanging <= 0:
+                    return
+                time.sleep(0.05)
+            self._replace(process, "")
+
+    def _greeted(self, deadline: float) -> "Connection":
+        with self._replacing:
+            process, control = self._process, self._control
+        if process is None or control is None:
+            raise NotSent("the client's process is not running")
+        ours, theirs = socket.socketpair()
+        connection = Connection(self, _Lines(ours))
+        try:
+            with theirs:
+                socket.send_fds(control, [b"."], [theirs.fileno()])
+            connection.wait_for_greeting(deadline)
+        except OSError as error:
+            connection.close()
+            if not isinstance(error, TimeoutError | BlockingIOError):
+                self._replace(process, "it had crashed or exited")
+            elif time.monotonic() - self.heard_at >= SILENT_S:
+                self._replace(process, "a call had blocked all clients")
+            raise NotSent("the client's process does not answer") from error
+        except BaseException:
+            connection.close()
+            raise
+        if connection.hanging > MOST_HANGING:
+            connection.close()
+            self._replace(process, f"more than {MOST_HANGING} calls had not returned")
+            raise NotSent("the client's process was replaced")
+        return connection
+
+    def _replace(self, process: "subprocess.Popen[bytes] | None", why: str) -> None:
+        """Does nothing if somebody else has replaced it already. An empty `why` is no trouble."""
+        with self._replacing:
+            if process is not self._process:
+                return
+            if why:
+                self.on_trouble(ClientTrouble("restart", why))
+            self.stop(0)
+            try:
+                self.start()
+            except Mistake as mistake:
+                self.on_trouble(ClientTrouble("mistake", str(mistake)))
+
+
+class Connection:
+    """One instance of the client: a `Connected`, whose commands are a method's name and its arguments."""
+
+    def __init__(self, process: ClientProcess, lines: _Lines) -> None:
+        self._process, self._lines = process, lines
+        self.hanging = 0
+        """How many instances that the load has closed had not ended when this one was made."""
+        process.connections.add(self)
+
+    def wait_for_greeting(self, deadline: float) -> None:
+        """Raises OSError."""
+        self.hanging = self._lines.receive(deadline)[1] - len(self._process.connections)
+        self._process.heard_at = time.monotonic()
+
+    def request(self, command: tuple[Any, ...], timeout_s: float) -> Reply:
+        """Calls the method once; closes the client if it raises Indefinite."""
+        method, *arguments = command
+        deadline = time.monotonic() + timeout_s
+        try:
+            self._lines.send([method, arguments, timeout_s], deadline)
+            kind, value = self._lines.receive(deadline)
+            self._process.heard_at = time.monotonic()
+        except TimeoutError:
+            kind, value = "unknown", f"{method} did not return within {timeout_s:g} s"
+        except OSError:
+            kind, value = "unknown", f"the client's process ended during {method}"
+        if kind == "ok":
+            return Reply(value)
+        text = shortened(value)
+        if kind == "failed":
+            return Reply(hiredis.ReplyError(text))
+        self.close()
+        if kind == "mistake":
+            self._process.on_trouble(ClientTrouble("mistake", text))
+        raise Indefinite(text)
+
+    def close(self) -> None:
+        """The client's own `close` is called once its current call has returned."""
+        if self in self._process.connections:
+            self._process.connections.remove(self)
+            self._lines.close()
+
+
+def _log_output(output: IO[bytes]) -> None:
+    with output:
+        while line := output.readline(LONGEST_LINE):
+            log.info("%s", SECRETS.mask(line.decode(errors="replace").rstrip()))

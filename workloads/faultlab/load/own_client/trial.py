@@ -1,0 +1,243 @@
+"""Sets the store up, and tries the client on it before anything is recorded.
+
+A client that cannot read its own write while nothing is broken would make any store look as if it lost data.
+A store that has only just started may refuse for a while, so each step is repeated at one member after
+another until a deadline. The trial's keys and values are not the run's.
+"""
+
+import logging
+import time
+import uuid
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing
+from itertools import count, cycle
+from typing import Any, Final
+
+from faultlab.contract.member import PeerAddress
+from faultlab.contract.own_client import ClientTrouble
+from faultlab.intervals import Intervals
+from faultlab.load.dialects.addresses import pod_name
+from faultlab.load.dialects.contract import ClientError
+from faultlab.load.own_client.leaders import member_named
+from faultlab.load.own_client.process import ClientProcess, Connection, shortened
+from faultlab.load.own_client.results import Mistake
+from faultlab.load.own_client.workloads import SET_READ_TIMEOUT_S, first_value
+
+log = logging.getLogger("faultlab.load")
+
+PAUSE_S: Final = 0.25
+FIRST_PATIENCE_S: Final = 0.5
+"""How long a read may lag at first. It doubles with each attempt in which one lagged longer."""
+MOST_REDELIVERIES: Final = 5
+
+
+class _Wrong(Exception):
+    """The client answered, but not with what it had written."""
+
+
+class _Lags(_Wrong):
+    """The answer may yet come right."""
+
+
+class _Attempt:
+    """One open client, with keys and values that nobody has used."""
+
+    def __init__(
+        self,
+        connection: Connection,
+        methods: frozenset[str],
+        timeout_s: float,
+        patience_s: float,
+        deadline: float,
+    ) -> None:
+        self._connection, self._timeout_s, self._patience_s = connection, timeout_s, patience_s
+        self.deadline = deadline
+        """That of the whole trial."""
+        self.methods = methods
+        name = uuid.uuid4().hex[:8]
+        self.key, self.other_key = f"{name}-trial0", f"{name}-trial1"
+        self.values = count(first_value(name) + 1)
+        """For a set or a queue. Small numbers will do under a key."""
+
+    def call(self, method: str, *arguments: Any, timeout_s: float = 0.0) -> Any:
+        """Raises ClientError."""
+        result = self._connection.request((method, *arguments), max(timeout_s, self._timeout_s)).value
+        if isinstance(result, Exception):
+            raise ClientError(str(result))
+        return result
+
+    def patiently(self, otherwise: str) -> Iterator[None]:
+        """Yields for as long as a read may lag, and then raises _Lags."""
+        until = min(time.monotonic() + self._patience_s, self.deadline)
+        yield
+        while time.monotonic() < until:
+            time.sleep(0.05)
+            yield
+        raise _Lags(otherwise)
+
+
+def _try_set(attempt: _Attempt) -> None:
+    first, second = next(attempt.values), next(attempt.values)
+    attempt.call("add", first)
+    attempt.call("add", second)
+    for _ in attempt.patiently(f"read misses the client's own writes, add({first}) and add({second})"):
+        values = Intervals(attempt.call("read", timeout_s=SET_READ_TIMEOUT_S)["ranges"])
+        if first in values and second in values:
+            return
+
+
+def _try_register(attempt: _Attempt) -> None:
+    key = attempt.key
+
+    def wait_for(value: int, write: str) -> None:
+        for _ in attempt.patiently(f"get misses the client's own write, {write}"):
+            if attempt.call("get", key) == value:
+                return
+
+    for value in (1, 2):
+        attempt.call("put", key, value)
+        wait_for(value, f"put({key!r}, {value})")
+    if (found := attempt.call("get", attempt.other_key)) is not None:
+        raise _Wrong(f"get must return None for a key that nobody has written, and returned {found}")
+    if "cas" in attempt.methods:
+        if attempt.call("cas", key, 3, 4):
+            raise _Wrong(f"cas({key!r}, 3, 4) returned True, although the key held 2")
+        if not attempt.call("cas", key, 2, 5):
+            raise _Wrong(f"cas({key!r}, 2, 5) returned False, although the key held 2")
+        wait_for(5, f"cas({key!r}, 2, 5)")
+
+
+def _try_queue(attempt: _Attempt) -> None:
+    # Two, because a consumer that takes a batch and returns one message drops the others.
+    wanted = {next(attempt.values), next(attempt.values)}
+    for value in sorted(wanted):
+        attempt.call("enqueue", value)
+    taken: list[int] = []
+    for _ in attempt.patiently(f"dequeue misses the client's own writes, enqueue of {sorted(wanted)}"):
+        previous = None
+        repeats = 0
+        while (found := attempt.call("dequeue")) is not None:
+            repeats = repeats + 1 if found == previous else 0
+            if repeats > MOST_REDELIVERIES:
+                raise _Wrong(f"dequeue returns {found} again and again: remove or acknowledge the message")
+            previous = found
+            taken += [found] if found in wanted else []
+            if time.monotonic() > attempt.deadline:
+                raise _Wrong("dequeue never returns None: empty the queue, or return None when it is empty")
+        if wanted.issubset(taken):
+            return
+
+
+def _try_log(attempt: _Attempt) -> None:
+    key = attempt.key
+    sent = [[attempt.call("send", key, value), value] for value in (1, 2)]
+    if sent[1][0] <= sent[0][0]:
+        raise _Wrong(f"send must return growing offsets, and returned {sent[0][0]} and then {sent[1][0]}")
+    for offset, expected in ((0, sent[0]), (sent[1][0], sent[1])):
+        call = f"poll({key!r}, {offset})"
+        for _ in attempt.patiently(f"{call} misses the client's own write at offset {expected[0]}"):
+            if pairs := attempt.call("poll", key, offset):
+                break
+        if pairs[0] != expected:
+            raise _Wrong(f"{call} must begin with {tuple(expected)}, and began with {tuple(pairs[0])}")
+    if pairs := attempt.call("poll", attempt.other_key, 0):
+        raise _Wrong(f"poll must return nothing for a key that nobody has sent to, and returned {pairs[:3]}")
+
+
+def _try_transactions(attempt: _Attempt) -> None:
+    key, other = attempt.key, attempt.other_key
+    attempt.call("txn", [["append", key, 2]])
+    attempt.call("txn", [["append", key, 1]])
+    for _ in attempt.patiently(f"txn misses the client's own appends to {key!r}"):
+        own, untouched = (step[2] for step in attempt.call("txn", [["r", key, None], ["r", other, None]]))
+        if {1, 2} <= set(own):
+            break
+    if own != [2, 1] or untouched:
+        raise _Wrong(f"txn must read the lists [2, 1] and [], and read {own[:5]} and {untouched[:5]}")
+    steps = attempt.call("txn", [["append", key, 3], ["r", key, None]])
+    if steps[1][2][-1:] != [3]:
+        raise _Wrong("a read in txn misses the append before it in the same transaction")
+
+
+_ROUND_TRIPS: Final[Mapping[str, Callable[[_Attempt], None]]] = {
+    "set": _try_set,
+    "register": _try_register,
+    "queue": _try_queue,
+    "log": _try_log,
+    "list-append": _try_transactions,
+}
+
+
+class Trial:
+    """Runs once, on a process that has started."""
+
+    def __init__(
+        self, process: ClientProcess, members: Sequence[PeerAddress], *, timeout_s: float, limit_s: float
+    ) -> None:
+        """`timeout_s` is for one operation, and `limit_s` for all."""
+        self._process, self._members = process, members
+        self._timeout_s, self._limit_s = timeout_s, limit_s
+        self._deadline = time.monotonic() + limit_s
+        self._trouble = ""
+
+    def run(self, workload: str) -> None:
+        """Raises Mistake, which says what does not work."""
+        process = self._process
+        others, process.on_trouble = process.on_trouble, self._note
+        try:
+            if "setup" in process.methods:
+                self._repeat("setup", lambda attempt: attempt.call("setup", timeout_s=self._limit_s / 2))
+            self._repeat("a write and a read", _ROUND_TRIPS[workload])
+            if "failed" in process.methods:
+                self._repeat("failed", _try_failed)
+            if "leader" in process.methods:
+                self._repeat("leader", self._try_leader)
+        finally:
+            process.on_trouble = others
+
+    def _note(self, trouble: ClientTrouble) -> None:
+        restart = f"the client's process had to be restarted, because {trouble.message}"
+        self._trouble = self._trouble or (restart if trouble.what == "restart" else trouble.message)
+
+    def _try_leader(self, attempt: _Attempt) -> None:
+        answer = attempt.call("leader")
+        if answer is None or member_named(answer, self._members) is None:
+            pods = ", ".join(map(pod_name, self._members))
+            raise _Wrong(f"leader must name one of {pods}, or its address, and returned {answer!r}")
+
+    def _repeat(self, what: str, step: Callable[[_Attempt], object]) -> None:
+        patience_s, wrong = FIRST_PATIENCE_S, ""
+        errors: dict[str, str] = {}
+        for member in cycle(self._members):
+            try:
+                with closing(self._process.connect(member, self._timeout_s)) as connection:
+                    methods = self._process.methods
+                    step(_Attempt(connection, methods, self._timeout_s, patience_s, self._deadline))
+            except _Wrong as error:
+                wrong = shortened(str(error))
+                patience_s *= 2 if isinstance(error, _Lags) else 1
+            except ClientError as error:
+                if errors.get(member.name) != str(error):
+                    log.info("%s does not work yet at %s: %s", what, pod_name(member), error)
+                errors[member.name] = str(error)
+            else:
+                log.info("%s succeeded at %s", what, pod_name(member))
+                return
+            if self._trouble:
+                raise Mistake(self._trouble)
+            if time.monotonic() + PAUSE_S >= self._deadline:
+                reasons = "; ".join(list(dict.fromkeys(errors.values()))[:3])
+                raise Mistake(wrong or f"{what} did not succeed within {self._limit_s:g} s: {reasons}")
+            time.sleep(PAUSE_S)
+
+
+def _try_failed(attempt: _Attempt) -> None:
+    try:
+        says_failed = attempt.call("failed")
+    except ClientError:  # It expects the driver's own errors. Raising means unknown, which is right.
+        return
+    if says_failed:
+        raise Mistake(
+            "failed returns True for a TimeoutError, although an operation that timed out may have happened: "
+            "return True only for errors that prove the opposite"
+        )

@@ -1,0 +1,191 @@
+"""A load process whose users call the user's own client."""
+
+import logging
+import socket
+import threading
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+
+from faultlab.contract.load import LoadConfig
+from faultlab.contract.member import PeerAddress
+from faultlab.contract.own_client import CLIENT_WORKLOADS, FINAL_READS, TROUBLE, ClientTrouble, FinalReads
+from faultlab.history.events import Event
+from faultlab.history.operations import NEMESIS, stream_operations
+from faultlab.load.client import Client
+from faultlab.load.dialects import addresses
+from faultlab.load.dialects.contract import Dialect, Gone
+from faultlab.load.final_read import Together
+from faultlab.load.mixture import Mixture
+from faultlab.load.own_client.final_reads import AUDITS, PARTS, Rounds
+from faultlab.load.own_client.leaders import Leaders
+from faultlab.load.own_client.preparation import PACKAGES
+from faultlab.load.own_client.process import ClientCode, ClientProcess
+from faultlab.load.own_client.results import Mistake
+from faultlab.load.own_client.trial import Trial
+from faultlab.load.own_client.workloads import first_value, workload_for
+from faultlab.load.service.own_file import working_copy
+from faultlab.load.worker import Worker
+
+log = logging.getLogger("faultlab.load")
+
+WAIT_S: Final = 0.05
+MOST_TROUBLES: Final = 20
+"""So many are recorded. The load gives up after as many restarts."""
+PORT_TIMEOUT_S: Final = 2.0
+
+
+class OwnClientWorker(Worker):
+    """Its phase is `starting` until worker 0 has set the store up and tried the client."""
+
+    def __init__(
+        self,
+        config: LoadConfig,
+        *,
+        number: int,
+        workers: int,
+        start_ns: int,
+        sleep: Callable[[float], None],
+        together: Together,
+        clock: Callable[[], int] = time.monotonic_ns,
+    ) -> None:
+        assert config.own_client is not None
+        self._own = config.own_client
+        code, source = self._own.code, working_copy(self._own.code, Path(config.data_dir))
+        path = [*code.env.get("PYTHONPATH", "").split(":"), *PACKAGES]
+        self._process = ClientProcess(
+            ClientCode(source.file, source.root, self._own.workload, path, code.env),
+            config.members,
+            self._note_trouble,
+        )
+        dialect = Dialect((), lambda _config, _login: self._process.connect)
+        super().__init__(
+            config,
+            number=number,
+            workers=workers,
+            start_ns=start_ns,
+            sleep=sleep,
+            clock=clock,
+            together=together,
+            dialect=dialect,
+        )
+        self._is_set_up = False
+        self._leaders: Leaders | None = None
+        self._troubles: set[ClientTrouble] = set()
+        self._restarts = 0
+        threading.Thread(target=self._set_up, daemon=True).start()
+
+    def leaders(self) -> dict[str, str | None] | None:
+        return None if self._leaders is None else self._leaders.views()
+
+    def new_client(self) -> Client:
+        """Waits for the setup."""
+        while not self._is_set_up and self.phase == "starting":
+            self._sleep(WAIT_S)
+        return super().new_client()
+
+    def finish(self) -> None:
+        super().finish()
+        if self.phase == "finished":
+            self._process.stop()
+
+    def _set_up(self) -> None:
+        config, own = self._config, self._own
+        marker = Path(config.data_dir) / f"set-up-{self.start_ns}"
+        try:
+            self._process.start()
+            self._mixture = self._mixture_for_the_client()
+            if self._number == 0:
+                limit_s = own.setup_timeout_ms / 1000
+                trial = Trial(self._process, config.members, timeout_s=self._timeout_s, limit_s=limit_s)
+                trial.run(own.workload)
+                self._watch_leaders()
+                marker.touch()
+        except Mistake as mistake:
+            self.give_up(f"the client does not work: {mistake}")
+        except OSError as error:
+            self.give_up(f"the client could not be started: {error}")
+        while self.phase == "starting" and not marker.exists():
+            self._sleep(WAIT_S)
+        self._is_set_up = True
+
+    def _mixture_for_the_client(self) -> Mixture:
+        """Raises Mistake."""
+        config, own = self._config, self._own
+        weights = dict(own.weights or CLIENT_WORKLOADS[own.workload].weights)
+        if weights.get("cas") and "cas" not in self._process.methods:
+            if own.weights:
+                raise Mistake(
+                    "the mix has cas, but Client has no method cas: write def cas(self, key, old, new)"
+                )
+            weights["write"] += weights.pop("cas")
+        first = first_value(config.key_prefix) if own.workload in ("set", "queue") else 0
+        return Mixture(
+            weights,
+            config.keys,
+            seed=config.seed,
+            worker=self._number,
+            workers=config.workers,
+            prefix=config.key_prefix,
+            sole=workload_for(own.workload, first),
+            numbers_from=first,
+        )
+
+    def _watch_leaders(self) -> None:
+        if "leader" not in self._process.methods:
+            return
+        self._leaders = Leaders(self._config.members, self._connect, self._timeout_s)
+        for member in self._config.members:
+            arguments = (member, self._wants_leaders, self._sleep)
+            threading.Thread(target=self._leaders.watch, args=arguments, daemon=True).start()
+
+    def _wants_leaders(self) -> bool:
+        """While a queue is drained no other client may be open: as a consumer, it could hold messages."""
+        is_draining_a_queue = self._own.workload == "queue" and self.drained
+        return self.phase not in ("finished", "failed") and not is_draining_a_queue
+
+    def _note_trouble(self, trouble: ClientTrouble) -> None:
+        if trouble not in self._troubles and len(self._troubles) < MOST_TROUBLES:
+            self._troubles.add(trouble)
+            log.warning("%s of the client: %s", trouble.what, trouble.message)
+            self._note(TROUBLE, trouble)
+        self._restarts += trouble.what == "restart"
+        if self._restarts >= MOST_TROUBLES:
+            self.give_up(f"the client's process was restarted {self._restarts} times: {trouble.message}")
+
+    def _note(self, f: str, facts: Any) -> None:
+        now_ns = self._clock() - self.start_ns
+        self.recorder.note(Event(NEMESIS, "info", f, None, msgspec.to_builtins(facts), now_ns))
+
+    def _final_read(self) -> None:
+        if not self._is_set_up:
+            return
+        config, own = self._config, self._own
+        audit = AUDITS[own.workload](stream_operations(self._events_so_far()))
+        if own.workload == "queue":
+            self._process.release_hanging_calls()
+        self._sleep(config.quiet_ms / 1000)
+        limit_s = own.final_read_timeout_ms / 1000
+        timeout_s = max(self._timeout_s, limit_s / PARTS)
+        members = {addresses.pod_name(member): member for member in config.members}
+        clients = {name: self._client(member, timeout_s=timeout_s) for name, member in members.items()}
+        rounds = Rounds(audit, clients, limit_s, sleep=self._sleep, clock=self._clock)
+        rounds.run(self._together)
+        for client in clients.values():
+            client.close()
+        down: list[str] = []
+        self._together([partial(_note_if_down, members[name], down) for name in rounds.silent])
+        began_ns, last_part_ns = rounds.began_ns - self.start_ns, rounds.last_part_ns - self.start_ns
+        self._note(FINAL_READS, FinalReads(began_ns, last_part_ns, tuple(sorted(down))))
+
+
+def _note_if_down(member: PeerAddress, down: list[str]) -> None:
+    """A member that is up may refuse reads by design, as a secondary does. One that is down may have data."""
+    try:
+        socket.create_connection((addresses.to_dial(member.host), member.client_port), PORT_TIMEOUT_S).close()
+    except (OSError, Gone):
+        down.append(addresses.pod_name(member))

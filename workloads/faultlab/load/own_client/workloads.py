@@ -1,0 +1,159 @@
+"""The five workloads as calls of a client's methods. `faultlab.contract.own_client` shows their histories.
+
+Registers, logs and lists have keys with the run's prefix. A set and a queue have no key, and may hold what an
+earlier run left. So their values have the run's own first seven digits, and others of that form are ignored.
+"""
+
+import hashlib
+import random
+import time
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from faultlab.contract.load import TransactionSettings
+from faultlab.contract.own_client import SetRead
+from faultlab.history.operations import UNEQUAL
+from faultlab.intervals import Intervals
+from faultlab.load.workloads.contract import READ, Answer, Channel, Invocation, Keyspace, SoleWorkload
+from faultlab.load.workloads.list_transactions import ListTransactions
+from faultlab.load.workloads.registers import Registers
+
+RUN_VALUES: Final = 10**9
+"""The size of one run's block of values."""
+_ALL_RUNS: Final = range(10**15, 9 * 10**15)
+"""Below 2**53, so that a double holds each exactly."""
+SET_READ_TIMEOUT_S: Final = 5.0
+"""Reading a whole set takes longer than other operations."""
+MOST_RANGES: Final = 100_000
+"""Of one read, which must fit into one event of a history."""
+
+
+def first_value(key_prefix: str) -> int:
+    """Returns where the block of a run's values begins, given what names its keys."""
+    blocks = _ALL_RUNS[::RUN_VALUES]
+    return blocks[int.from_bytes(hashlib.sha256(key_prefix.encode()).digest()[:8]) % len(blocks)]
+
+
+def _of_other_runs(first: int) -> Intervals:
+    return Intervals([(_ALL_RUNS.start, _ALL_RUNS.stop - 1)]) - Intervals([(first, first + RUN_VALUES - 1)])
+
+
+class Sets:
+    """One set, which only grows."""
+
+    type = "set"
+
+    def __init__(self, keyspace: Keyspace, first: int) -> None:
+        self._keyspace, self._ignored = keyspace, _of_other_runs(first)
+
+    def draw(self, f: str, number: int) -> Invocation:
+        del number
+        return Invocation(f, self.type, None if f == READ else int(self._keyspace.value()), self.type)
+
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        if operation.f != READ:
+            channel.request(("add", operation.value), timeout_s)
+            return Answer("ok", operation.value)
+        reply = channel.request(("read",), max(timeout_s, SET_READ_TIMEOUT_S))
+        values, repeated = (Intervals(reply[part]) - self._ignored for part in ("ranges", "repeated"))
+        read = SetRead(count=len(values), ranges=values.ranges(), repeated=repeated.ranges())
+        if len(read["ranges"]) + len(read["repeated"]) > MOST_RANGES:
+            return Answer("info", error=f"the set has more than {MOST_RANGES:,} gaps: use a shorter run")
+        return Answer("ok", read)
+
+
+class Queues:
+    """One queue. The order of its messages is not checked."""
+
+    type = "queue"
+
+    def __init__(self, keyspace: Keyspace, first: int) -> None:
+        self._keyspace, self._ignored = keyspace, _of_other_runs(first)
+
+    def draw(self, f: str, number: int) -> Invocation:
+        del number
+        return Invocation(f, self.type, int(self._keyspace.value()) if f == "enqueue" else None, self.type)
+
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        if operation.f == "enqueue":
+            channel.request(("enqueue", operation.value), timeout_s)
+            return Answer("ok", operation.value)
+        deadline = time.monotonic() + timeout_s
+        while time.monotonic() < deadline:
+            value = channel.request(("dequeue",), timeout_s)
+            if value is None or value not in self._ignored:
+                return Answer("ok", value)
+        return Answer("fail", error="the queue returned only messages of earlier runs")
+
+
+class Logs:
+    """A log for each key. The clients of one process follow each log together, as a consumer group does."""
+
+    type = "log"
+
+    def __init__(self, keyspace: Keyspace) -> None:
+        self._keyspace = keyspace
+        self._next: dict[str, int] = {}
+
+    def draw(self, f: str, number: int) -> Invocation:
+        key = self._keyspace.numbered("g", number)
+        if f == "send":
+            return Invocation(f, key, int(self._keyspace.value()), self.type)
+        return poll_from(key, self._next.get(key, 0))
+
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        f, key, value, _ = operation
+        if f == "send":
+            return Answer("ok", channel.request(("send", key, value), timeout_s))
+        pairs = channel.request(("poll", key, value[key]), timeout_s)
+        if pairs:
+            self._next[key] = pairs[-1][0] + 1
+        return Answer("ok", {key: pairs})
+
+
+def poll_from(key: str, offset: int) -> Invocation:
+    return Invocation("poll", key, {key: offset}, Logs.type)
+
+
+class ClientRegisters(Registers):
+    """Draws as for the lab's own clients, whose histories have values as text."""
+
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        f, key, value, _ = operation
+        if f == READ:
+            found = channel.request(("get", key), timeout_s)
+            self._seen[key] = value = None if found is None else str(found)
+        elif f == "write":
+            channel.request(("put", key, int(value)), timeout_s)
+            self._seen[key] = value
+        elif channel.request(("cas", key, *map(int, value)), timeout_s):
+            self._seen[key] = value[1]
+        else:
+            return Answer("fail", error=UNEQUAL)
+        return Answer("ok", value)
+
+
+class ClientTransactions(ListTransactions):
+    """Likewise. The client gets a whole transaction in one call."""
+
+    def perform(self, channel: Channel, operation: Invocation, timeout_s: float) -> Answer:
+        steps = operation.value or [["r", key, None] for key in self._lists(operation.key)]
+        asked = [[f, key, None if value is None else int(value)] for f, key, value in steps]
+        done = channel.request(("txn", asked), timeout_s)
+        return Answer("ok", [[f, key, _as_text(value)] for f, key, value in done])
+
+
+def _as_text(value: Any) -> Any:
+    return list(map(str, value)) if isinstance(value, list) else str(value)
+
+
+def workload_for(name: str, first: int) -> Callable[[Keyspace, random.Random], SoleWorkload]:
+    """`first` is the run's `first_value`."""
+    makers: Mapping[str, Callable[[Keyspace, random.Random], SoleWorkload]] = {
+        "set": lambda keyspace, _: Sets(keyspace, first),
+        "queue": lambda keyspace, _: Queues(keyspace, first),
+        "log": lambda keyspace, _: Logs(keyspace),
+        "register": lambda keyspace, _: ClientRegisters(keyspace),
+        "list-append": lambda keyspace, chance: ClientTransactions(keyspace, TransactionSettings(), chance),
+    }
+    return makers[name]
