@@ -1,21 +1,25 @@
 """Measures the workload `queue`. Pure.
 
 A message is kept if any dequeue returned it. A dequeue with an unknown outcome may have taken one, and so
-excuses one that is missing.
+excuses one that is missing. But a client that connects lazily has hundreds of those while its member is down,
+which would excuse any loss. If it takes such dequeues to explain what is missing, nothing is proven.
 """
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final
 
 from faultlab.checker.sets import unexpected_values
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
 from faultlab.intervals import Intervals
-from faultlab_operator.common.formatting import seconds
+from faultlab_operator.common.formatting import counted, seconds
 from faultlab_operator.judge.lost_writes import Moment
 from faultlab_operator.judge.lost_writes.key_types import end_of
 from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, Contents, Found
 from faultlab_operator.judge.own_client.ending import Ending, kept_by, last_answers
+
+_MOMENT_NS: Final = 250_000_000
 
 
 def _taken(dequeue: Operation) -> Intervals:
@@ -52,7 +56,31 @@ def contents_of(
 
     ending, tested = _ending(operations, delivered_ns, final_reads, moments)
     kept = kept_by(ending._replace(excuses=unknown), final_reads, tested)
+    during = _during_outages(operations) if kept.excused and not kept.undecided else 0
+    if kept.excused > unknown - during:
+        undecided = (
+            f"the queue lacks {counted(kept.excused, 'acknowledged message')}, and nobody can tell whether "
+            f"the {counted(during, 'dequeue')} that raised an error during an outage took any: let the "
+            "client's `open` connect, or `failed` recognise a refused connection"
+        )
+        kept = kept._replace(undecided=undecided)
     return Contents(kept, len(delivered_ns), violations, refuted)
+
+
+def _during_outages(operations: Iterable[Operation]) -> int:
+    """Counts the unknown dequeues that were a new client's first call, and ended at once, at a member that
+    had stopped answering."""
+    count = 0
+    working: set[int | str] = set()
+    answered_ns: dict[str | None, int] = {}
+    for each in operations:
+        if each.outcome == "ok":
+            working.add(each.process)
+            answered_ns[each.last_member] = each.start
+        elif each.f == "dequeue" and each.outcome == "info" and each.process not in working:
+            is_silent = each.start - answered_ns.get(each.last_member, 0) > _MOMENT_NS
+            count += is_silent and each.given_up is not None and each.given_up - each.start < _MOMENT_NS
+    return count
 
 
 def _said(dequeue: Operation) -> str:

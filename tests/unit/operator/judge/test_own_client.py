@@ -121,6 +121,26 @@ def test_a_queue_that_was_empty_at_the_fault_proves_nothing(tmp_path, taken_s, r
     assert check(_judged(_ended(made), tmp_path), KEPT).result == result
 
 
+@pytest.mark.parametrize(
+    ("missing", "lasts_ms", "result"),
+    [(0, 1, "pass"), (5, 1, "unknown"), (5, 1000, "pass"), (11, 1, "fail")],
+)
+def test_dequeues_that_raise_at_once_during_an_outage_do_not_turn_a_loss_into_a_pass(
+    tmp_path, missing, lasts_ms, result
+):
+    """Ten dequeues are unknown. One that timed out may have been executed later."""
+    made = Sample(record_of("queue", [KEPT]))
+    for value in range(20):
+        _operation(made, "a", S + value * MS, "enqueue", "queue", value, value)
+        if value >= missing:
+            _operation(made, "a", 10 * S + value * MS, "dequeue", "queue", None, value)
+    for number in range(10):
+        call = Event(1000 + number, "invoke", "dequeue", "queue", None, 5 * S + number, member="a")
+        made.history += [call, msgspec.structs.replace(call, type="info", time=call.time + lasts_ms * MS)]
+    _operation(made, "a", 45 * S, "dequeue", "queue")
+    assert check(_judged(_ended(made), tmp_path), KEPT).result == result
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(("successor", "failover_ms"), [("store-1", 1504), ("store-0", None)])
 def test_a_failover_is_the_gap_in_the_writes_that_lasted(tmp_path, successor, failover_ms):

@@ -26,7 +26,7 @@ class Client(Client):
         Client.calls += 1
         if Client.calls == 10:
             print("logging in with", os.environ["FAULTLAB_PASSWORD"])
-            raise RuntimeError("x" * 360 + os.environ["FAULTLAB_PASSWORD"])
+            raise RuntimeError("x " * 174 + os.environ["FAULTLAB_PASSWORD"])  # The history cuts it in two.
         super().add(value)
     def leader(self):
         return self.address

@@ -4,6 +4,7 @@ import pytest
 
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.load.own_client import process
+from faultlab.load.own_client.workloads import first_value
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
 
 from tests.unit.workloads.load.own_client.runs import check, failed, judged, run, wait_for
@@ -332,11 +333,12 @@ def test_a_wrong_result_during_the_run_is_the_clients_mistake(tmp_path):
     assert "add returned False" in verdict.reasons[0]
 
 
-@pytest.mark.parametrize(("workload", "store"), [("set", "VALUES"), ("queue", "QUEUE")])
-def test_what_an_earlier_run_left_is_not_unexpected(tmp_path, workload, store):
+@pytest.mark.parametrize(("workload", "method"), [("set", "add"), ("queue", "enqueue")])
+def test_what_an_earlier_run_left_is_not_unexpected(tmp_path, workload, method):
     body = f"""
-    def setup(self):
-        from faultlab.load.own_client.workloads import first_value
-        {store}.extend(first_value("earlier-") + number for number in range(1, 50))
+    def {method}(self, value):
+        super().{method}(value)
+        if nth_write() == 20:
+            super().{method}({first_value("earlier-") + 1})
     """
     assert run(tmp_path, workload, body).verdict == "Pass"
