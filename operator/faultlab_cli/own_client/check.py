@@ -40,9 +40,11 @@ def without_faults(scenario: Mapping[str, Any]) -> dict[str, Any]:
         spec.pop(field, None)
     for field in ("shape", "stop"):
         load.pop(field, None)
+    # A light load, or a slow machine would be held against the client.
+    load["arrival"] = {"mode": "constantRate", "operationsPerSecond": 50}
     own = [name for name in CLIENT_WORKLOADS[load["workload"]].checks if name in _ABOUT_THE_CLIENT]
     spec["expect"] = [{"check": name} for name in own or _ABOUT_THE_CLIENT[:1]]
-    spec |= {"title": "The client works without faults", "warmUp": {"duration": "2s"}, "settle": "1s"}
+    spec |= {"title": "Does the client work without faults?", "warmUp": {"duration": "2s"}, "settle": "1s"}
     short["metadata"]["name"] = f"{short['metadata']['name'][:_LONGEST_NAME].rstrip('-.')}-check"
     return short
 

@@ -32,7 +32,7 @@ def client_doubts(run: RecordedRun) -> Iterator[Reason]:
 
 def client_figures(run: RecordedRun) -> tuple[Figure, ...]:
     """Duplicates are counted in every run, and fail only one that expects none."""
-    if run.contents is None or run.record.workload not in COLLECTIONS:
+    if run.contents is None or run.record.workload not in COLLECTIONS or not run.contents.checked:
         return ()
     found = run.contents.violations.get(DUPLICATES)
     return (Figure("duplicates", "Values that came more than once", found.total if found else 0),)
