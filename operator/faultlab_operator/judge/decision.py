@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 from faultlab.contract.run import CheckRecord, Verdict
 from faultlab_operator.judge.checks.general import Findings
-from faultlab_operator.judge.doubts import ABORTED, IDLE_LINKS, IDLE_TARGET, Reason
+from faultlab_operator.judge.doubts import ABORTED, IDLE_LINKS, IDLE_TARGET, ONLY_AT_START, Reason
 from faultlab_operator.judge.expectations import check_expectations, is_proof
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
@@ -89,7 +89,7 @@ def _verdict(record: RunRecord, checks: Sequence[CheckRecord], doubts: Sequence[
         return "Fail" if broke_a_bound and was_only_aborted else "Inconclusive"
     if invalidity:
         return "Inconclusive"
-    if any(reason.doubt in (IDLE_TARGET, IDLE_LINKS) for reason in doubts):
+    if any(reason.doubt in (IDLE_TARGET, IDLE_LINKS, ONLY_AT_START) for reason in doubts):
         # A fault that met nothing cannot show that an expected anomaly is impossible.
         failed = [check for check in failed if not check.anomaly]
     if failed:

@@ -141,6 +141,15 @@ IDLE_LINKS: Final = Doubt(
     remedy="write `idleTarget: true` beside the fault's `at`",
     invalidates=False,
 )
+ONLY_AT_START: Final = Doubt(
+    name="onlyAtStart",
+    condition="A fault's pods or links had a burst of work when the load's users started, and none since.",
+    words="{fault} met no work: what it hit was only used while the load's users started, as for a login in "
+    "`on_start`, and never again. Let some users repeat that in a task; if the target is idle on purpose, "
+    "{remedy}",
+    remedy="write `idleTarget: true` beside the fault's `at`",
+    invalidates=False,
+)
 SESSION_AFFINITY: Final = Doubt(
     name="sessionAffinity",
     condition="A fault hit only some of the pods behind a Service with `sessionAffinity`, and their traffic "

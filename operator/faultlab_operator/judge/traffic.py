@@ -24,10 +24,14 @@ def idle_target_doubts(record: RunRecord) -> list[Reason]:
     """Returns a reason for each entry of the timeline that met nothing. Rounds and a nemesis choose their
     targets at random, so one of their faults that met traffic is enough."""
     unmatched = {fault.name for fault in record.faults if fault.matched_traffic is False}
-    idle = [rounds[0] for rounds in _by_entry(record) if all(each.met == "nothing" for each in rounds)]
+    idle = [
+        rounds[0]
+        for rounds in _by_entry(record)
+        if all(each.met in ("nothing", "startUp") for each in rounds)
+    ]
     # Another doubt says that a fault matched no packet at all.
     idle = [each for each in idle if each.fault not in unmatched]
-    return [_idle_links(each) if each.on_links else _idle_pods(each) for each in idle]
+    return [_reason(each) for each in idle]
 
 
 def traffic_notes(record: RunRecord) -> list[str]:
@@ -55,6 +59,12 @@ def _by_entry(record: RunRecord) -> list[list[FaultTraffic]]:
         if each.entry not in idle:
             by_entry.setdefault(each.entry, []).append(each)
     return list(by_entry.values())
+
+
+def _reason(traffic: FaultTraffic) -> Reason:
+    if traffic.met == "startUp":
+        return doubts.ONLY_AT_START.about(fault=traffic.fault)
+    return _idle_links(traffic) if traffic.on_links else _idle_pods(traffic)
 
 
 def _idle_pods(traffic: FaultTraffic) -> Reason:

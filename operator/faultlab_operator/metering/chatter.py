@@ -6,11 +6,13 @@ has been seen, because a run whose targets carried nothing else cannot pass.
 """
 
 import statistics
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 from typing import Final, Literal, NamedTuple, TypeAlias
 
+from faultlab_chaos.contract.metering import CONNECT
 from faultlab_operator.metering.series import Series, Span
+from faultlab_operator.metering.traces import Flow, Shape
 
 Nature: TypeAlias = Literal["work", "chatter", "unclear", "pending"]
 """`pending` is unclear so far, and may turn out to be chatter if the measurement goes on."""
@@ -90,6 +92,35 @@ def exceeds_probes(all_series: Sequence[Series], times: Times) -> bool:
 
     quiet = [rate(span) for span in (times.before, times.after) if span.length_s >= SHORTEST_S]
     return any(rate(span) > 2 * max(quiet, default=0.0) + PROBES_PER_S for span in times.under_load)
+
+
+def handshakes(flow: Flow, natures: Mapping[Shape, Nature], times: Times, connections: int) -> list[Shape]:
+    """Returns the shapes that only appear because a fault makes a keep-alive time out and connect again. They
+    are new, and come once with each connection."""
+    usual = [flow[shape] for shape, nature in natures.items() if nature in ("chatter", "pending")]
+    usual = [series for series in usual if series.count(Span(times.before.start_s, times.calm.end_s))]
+    disturbed = Span(times.calm.end_s, times.loaded.end_s)
+    opened = connections_opened(flow, disturbed)
+    if not usual or not opened:
+        return []
+    per_s = max(series.count(times.calm) for series in usual) / max(times.calm.length_s, SHORTEST_S)
+    if opened > 2 * (per_s * disturbed.length_s + connections):
+        return []  # Something more than the keep-alive wants to get in.
+    new = [shape for shape in natures if shape.size > 0 and not flow[shape].count(times.calm)]
+    return [shape for shape in new if opened / 2 <= flow[shape].count(disturbed) <= opened]
+
+
+def greetings(flow: Flow, shapes: Iterable[Shape], times: Times) -> list[Shape]:
+    """Returns the shapes that a connection causes without sending anything: its opening, and what a server
+    says first. None if the client sent anything."""
+    opened = connections_opened(flow, times.loaded)
+    if any(not shape.sent and shape.size != CONNECT and flow[shape].count(times.loaded) for shape in flow):
+        return []
+    return [shape for shape in shapes if flow[shape].count(times.loaded) <= opened]
+
+
+def connections_opened(flow: Flow, span: Span) -> int:
+    return sum(series.count(span) for shape, series in flow.items() if shape.size == CONNECT)
 
 
 def _began_with_the_load(series: Series, times: Times) -> bool:

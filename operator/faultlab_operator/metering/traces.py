@@ -77,6 +77,11 @@ class Traces:
         """Why a pod has never been measured, by its name."""
         self._pod_at: dict[str, Pod] = {}
 
+    @property
+    def now_s(self) -> float:
+        """The time of the latest reading."""
+        return self.readings.times_s[-1] if self.readings.times_s else 0.0
+
     def pod_at(self, address: str) -> Pod | None:
         return self._pod_at.get(address)
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
-from faultlab.contract.pod_traffic import PodTraffic
+from faultlab.contract.pod_traffic import FaultTraffic, PodTraffic
 from faultlab.contract.run import TableRecord, VerdictDocument
 from faultlab_operator.common.formatting import percent
 from faultlab_operator.common.workloads import MAX_NAMED
@@ -21,13 +21,14 @@ def traffic_tables(verdict: VerdictDocument) -> Iterator[TableRecord]:
         title = (
             "Traffic, in messages" if len(verdict.faults) == 1 else f"Traffic and {each.fault}, in messages"
         )
-        matters = verdict.service is not None or each.met in ("nothing", "unclear")
+        matters = verdict.service is not None or each.met in ("nothing", "startUp", "unclear")
         folded = index > 0 or not matters or len(each.pods) > MAX_NAMED
-        yield TableRecord(title, _HEADS, tuple(map(_row, each.pods)), folded)
+        yield TableRecord(title, _HEADS, tuple(_row(pod, each) for pod in each.pods), folded)
 
 
-def _row(pod: PodTraffic) -> tuple[str, ...]:
-    name = f"{pod.pod} (target)" if pod.is_target else pod.pod
+def _row(pod: PodTraffic, traffic: FaultTraffic) -> tuple[str, ...]:
+    mark = "on its links" if traffic.on_links else "target"
+    name = f"{pod.pod} ({mark})" if pod.is_target else pod.pod
     share = "none" if pod.share is None else f"{percent(pod.share)} of {pod.group}"
     counts = (pod.work_before, pod.work_during, pod.unclear, pod.chatter)
     return (name, share, *(f"{count:,}" for count in counts))

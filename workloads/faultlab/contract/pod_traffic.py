@@ -4,9 +4,9 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
-Met: TypeAlias = Literal["work", "unclear", "nothing", "unmeasured"]
+Met: TypeAlias = Literal["work", "unclear", "startUp", "nothing", "unmeasured"]
 """What a fault's targets carried before or during it. `nothing` includes chatter, and `unclear` is traffic
-that could not be told from chatter."""
+that could not be told from chatter. `startUp` is a burst when the load's users started, and no work since."""
 
 
 class PodTraffic(msgspec.Struct, frozen=True, rename="camel"):

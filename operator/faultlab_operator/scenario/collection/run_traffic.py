@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from faultlab.contract.load import SERVICE_PROTOCOLS
 from faultlab.contract.pod_traffic import FaultTraffic
+from faultlab.contract.probe_ports import PROBES_PER_S
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
@@ -55,7 +56,7 @@ class RunTraffic:
             self._started_s = self._now_s()
             self._note_members()
         for key in self._systems.keys() - set(self._ranked):
-            self._services.traffic_rankings[key] = lambda: Survey(self._sampler.traces).by_traffic()
+            self._services.traffic_rankings[key] = lambda: self._survey().by_traffic()
             self._ranked.append(key)
 
     @property
@@ -80,7 +81,7 @@ class RunTraffic:
         if self.waited_s >= LONGEST_WAIT_S:
             return False
         survey, entries, timeline = (
-            Survey(self._sampler.traces, faults),
+            self._survey(faults),
             self._entries(),
             self._scenario.spec.timeline,
         )
@@ -95,8 +96,13 @@ class RunTraffic:
         traces = self._sampler.traces
         if not (traces.by_uid or traces.problems):
             return ()
-        survey, entries = Survey(traces, faults), self._entries()
+        survey, entries = self._survey(faults), self._entries()
         return tuple(survey.of_fault(fault, entries.get(fault.name)) for fault in faults if fault.onset)
+
+    def _survey(self, faults: Sequence[FaultRecord] = ()) -> Survey:
+        load = self._scenario.spec.load
+        probes = load is not None and load.connection_probe is not False
+        return Survey(self._sampler.traces, faults, PROBES_PER_S if probes else 0)
 
     def _entries(self) -> dict[str, int]:
         """The index of the timeline's entry, by the name of each of its rounds."""

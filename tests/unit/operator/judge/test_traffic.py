@@ -51,6 +51,11 @@ def test_idle_links_rule_out_a_pass(tmp_path):
     assert verdict_of(tmp_path, replace(NOTHING, on_links=True)).doubts == ("idleLinks",)
 
 
+def test_a_target_that_only_the_start_up_used_rules_out_a_pass(tmp_path):
+    verdict = verdict_of(tmp_path, replace(NOTHING, met="startUp"))
+    assert (verdict.verdict, verdict.doubts) == ("Inconclusive", ("onlyAtStart",))
+
+
 def test_a_target_can_be_idle_on_purpose(tmp_path):
     timeline = [{"at": "5s", "idleTarget": True, "fault": {"kind": "ProcessFault", "spec": {}}}]
     assert verdict_of(tmp_path, NOTHING, timeline=timeline).verdict == "Pass"

@@ -32,6 +32,7 @@ class Talk(NamedTuple):
     end_s: float = NEVER
     sizes: tuple[int, int | None] = (6, 7)
     phase_s: float | None = None
+    port: int = 80
 
 
 def work(client, server, period_s, start_s=LOAD, end_s=END, sizes=(40, 90), **more):
@@ -58,15 +59,17 @@ def readings_of(talks, seed):
             for own, peer, is_client in ((talk.client, talk.server, True), (talk.server, talk.client, False)):
                 for sent, size in zip((is_client, not is_client), talk.sizes, strict=True):
                     if time_s > 0 and size is not None:
-                        ticks[int(time_s * 2) + 1, own][peer, is_client].append((number, sent, size))
+                        ticks[int(time_s * 2) + 1, own][peer, talk.port, is_client].append(
+                            (number, sent, size)
+                        )
             time_s += talk.period_s * chance.uniform(1, 1.02)
     return ticks
 
 
-def flow_of(peer, is_client, messages):
+def flow_of(peer, port, is_client, messages):
     shapes = Counter((sent, size) for _, sent, size in messages)
     counts = tuple(Count(*shape, count) for shape, count in shapes.items())
-    return Flow(peer, 80, is_client, counts, len({number for number, _, _ in messages}))
+    return Flow(peer, port, is_client, counts, len({number for number, _, _ in messages}))
 
 
 def measured(talks, fault, seed=0, alter=lambda _time_s, _pod, reading: (_pod, reading)):
@@ -80,9 +83,9 @@ def measured(talks, fault, seed=0, alter=lambda _time_s, _pod, reading: (_pod, r
             pods.append(pod)
             readings |= {name: reading} if reading else {}
         traces.add(EPOCH + tick / 2, pods, readings)
-        if tick / 2 > END and not Survey(traces, [fault]).is_pending(fault):
+        if tick / 2 > END and not Survey(traces, [fault], 5).is_pending(fault):
             break
-    return Survey(traces, [fault]), tick / 2 - END
+    return Survey(traces, [fault], 5), tick / 2 - END
 
 
 def met(talks, fault, seed=0, **options):
@@ -93,7 +96,19 @@ def in_all_phases(talks, fault):
     return {met(talks, fault, seed) for seed in range(6)}
 
 
+LOGINS = [work("web-0", "db-0", 99, phase_s=0.1)] * 10
 PING = Talk("web-0", "db-0", 1)
+
+
+def reconnects(period_s):
+    return [Talk("web-0", "db-0", period_s, ONSET + 1, HEAL, (size, None), 0) for size in (CONNECT, 55)]
+
+
+def through_a_proxy(backend):
+    """Half of the probe's connections, each with the server's greeting."""
+    return [work("web-0", backend, 0.4, sizes=(CONNECT, 20), phase_s=0)]
+
+
 IDLE = {
     "silence": [],
     "a replica has the work": [work("web-0", "db-1", 0.1)],
@@ -116,6 +131,8 @@ IDLE = {
         PING._replace(period_s=4, end_s=ONSET),
         Talk("web-0", "db-1", 4),
     ],
+    "a keep-alive that times out, and logs in again": [PING._replace(end_s=ONSET), *reconnects(1.5)],
+    "the load's probe through a TCP proxy": [*through_a_proxy("db-0"), *through_a_proxy("db-1")],
     "a scrape that comes once": [Talk("10.9.9.9", "db-0", 60, 0, sizes=(SCRAPE, SCRAPE), phase_s=5)],
     "a scrape behind TLS": [Talk("10.9.9.9", "db-0", 3, sizes=(200, 9000))],
 }
@@ -124,6 +141,18 @@ BUSY = {
     "requests": [work("web-0", "db-0", 0.1)],
     "one request of the load": [work("load", "db-0", 99, phase_s=1)],
     "one request of a backend": [work("web-0", "db-0", 99, phase_s=1)],
+    "more reconnects than the keep-alive explains": [PING, *reconnects(0.1)],
+    "one request among a keep-alive's reconnects": [
+        PING,
+        *reconnects(1),
+        work("web-0", "db-0", 99, phase_s=8),
+    ],
+    "pushes through a proxy that forwards the probe": [
+        *through_a_proxy("db-0"),
+        *through_a_proxy("db-1"),
+        work("web-0", "db-0", 0.1, sizes=(None, 70)),
+    ],
+    "logins that come again after the heal": [*LOGINS, work("web-0", "db-0", 99, HEAL, phase_s=1)],
     "a circuit breaker": [work("web-0", "db-0", 0.5, end_s=ONSET)],
     "a failover to it": [PING, work("web-0", "db-0", 0.5, ONSET + 1)],
     "attempts to fail over to it": [work("web-0", "db-0", 0.5, ONSET + 1, HEAL, (CONNECT, None))],
@@ -173,6 +202,19 @@ def test_the_operators_polling_of_a_store_is_left_out_however_it_varies():
         return pod._replace(is_polled=True), reading
 
     assert met([work(NODE, "db-0", 0.1)], fault_on("db-0"), alter=polled) == "nothing"
+
+
+@pytest.mark.parametrize("client", ["web-0", "load"])
+def test_a_burst_at_the_start_is_not_enough_unless_the_fault_follows_at_once(client):
+    logins = [PING, *(each._replace(client=client) for each in LOGINS)]
+    assert in_all_phases(logins, fault_on("db-0")) == {"startUp"}
+    assert met(logins, replace(fault_on("db-0"), injected_at=at(LOAD + 2))) == "work"
+
+
+def test_a_fault_on_some_ports_meets_only_their_traffic():
+    talks = [work("web-0", "db-0", 0.1), PING._replace(port=9090)]
+    found = [met(talks, fault_on("db-0", spec={"ports": [port]})) for port in (80, 9090)]
+    assert found == ["work", "nothing"]
 
 
 def test_one_busy_target_is_enough():
@@ -235,7 +277,7 @@ def test_the_busiest_pod_has_the_most_work_of_late_and_not_the_most_chatter():
     talks = [
         *[Talk("queue", "db-0", 0.5)] * 25,
         work("web-0", "db-1", 0.5),
-        work("load", "web-1", 0.01, end_s=ONSET - 2),
+        work("load", "web-1", 0.01, end_s=END - 3),
     ]
     ranked = measured(talks, fault_on("web-0"))[0].by_traffic()
     assert ranked == ["web-0", "db-1", "web-1"]

@@ -22,9 +22,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab.contract.connections import PATIENCE_MS, Outcome
-from faultlab.contract.probe_ports import PROBE_PORTS
+from faultlab.contract.probe_ports import PROBE_PORTS, PROBES_PER_S
 
-INTERVAL_S: Final = 0.2
+INTERVAL_S: Final = 1 / PROBES_PER_S
 """A port's turn then comes every 200 s. That outlasts TIME_WAIT, and the 120 s for which conntrack would send
 a connection from the same port to the same pod again, even to one that is gone."""
 STEP_MS: Final = 250
@@ -158,7 +158,7 @@ def main(host: str, port: int) -> None:
         if len(threads) < MOST_AT_ONCE:
             threads.append(threading.Thread(target=_print_attempt, args=(probe,), daemon=True))
             threads[-1].start()
-        if turn % round(1 / INTERVAL_S) == 0:
+        if turn % PROBES_PER_S == 0:
             _print_load_connects(probe)
         if select.select([sys.stdin], [], [], INTERVAL_S)[0]:
             break

@@ -1,0 +1,151 @@
+"""Divides the traces of a run into streams of like messages, and finds the nature of each. Pure."""
+
+import math
+from collections.abc import Collection, Iterator
+from typing import Final, NamedTuple
+
+from faultlab_chaos.contract.metering import CONNECT, OTHER_SIZE, SCRAPE
+from faultlab_operator.metering import chatter
+from faultlab_operator.metering.chatter import Nature, Times, Witness
+from faultlab_operator.metering.series import Series, Span
+from faultlab_operator.metering.traces import NODE, Flow, FlowKey, Shape, Trace, Traces
+
+LAST_ANSWERS_S: Final = 1.0
+"""How long the load's last requests may still have consequences."""
+START_UP_S: Final = 2.5
+"""The time after the load's first message in which its users log in, and caches fill."""
+FEWEST_AT_START: Final = 3
+"""Fewer messages in that time may be a rare task, which could have come at any time."""
+MOST_WITNESSES: Final = 8
+
+
+class Stream(NamedTuple):
+    """The messages of one shape in one flow of a pod."""
+
+    flow: FlowKey
+    series: Series
+    nature: Nature
+
+
+class Streams:
+    """A view of the traces as they are now. `probes_per_s` is the rate of the load's connection probe."""
+
+    def __init__(self, traces: Traces, faults: Collection[Span], probes_per_s: float) -> None:
+        self._traces = traces
+        self._faults = faults
+        self._probes_per_s = probes_per_s
+        self.members = [trace for trace in traces.by_uid.values() if not trace.pod.is_load]
+        self.load = self._span_of_the_load()
+        """From the first reading with a message of the load to the last; None if there is none."""
+        self._quiet_until_s = -math.inf
+        if self.load is not None:
+            # Meters are read one after the other, so an effect of the load may show one reading before it.
+            self._quiet_until_s = traces.readings.times(Span(-math.inf, self.load.start_s))[-3:][0]
+        # Behind an ingress in the node's network, or with masquerading, requests come from the node too.
+        self._node_relays = self.load is not None and not any(self._flows_with_a_load())
+
+    def of(self, trace: Trace, fault: Span) -> Iterator[Stream]:
+        """Yields those that had a message between the load's start and the fault's end, without probes."""
+        only_probes = self._node_only_probes(trace, self.times(trace, fault))
+        for key, flow in trace.flows.items():
+            if key.address != NODE or not only_probes:
+                for shape, nature in self._natures(trace, key, fault).items():
+                    yield Stream(key, flow[shape], nature)
+
+    def times(self, trace: Trace, fault: Span) -> Times:
+        now_s = self._traces.now_s
+        began_s = max(self._quiet_until_s, trace.since_s)
+        ended_s = now_s if self.load is None else self.load.end_s + LAST_ANSWERS_S
+        ended_s = max([ended_s, trace.since_s, *(span.end_s for span in self._faults)])
+        return Times(
+            before=Span(trace.since_s, began_s),
+            calm=Span(began_s, min((span.start_s for span in self._faults), default=now_s)),
+            loaded=Span(began_s, min(fault.end_s, trace.until_s)),
+            after=Span(ended_s, trace.until_s),
+        )
+
+    def ended_with_the_start_up(self, series: Series) -> bool:
+        """Whether all its messages came while the load's users were starting."""
+        if self.load is None or series.times_s[0] <= self._quiet_until_s:
+            return False
+        return series.times_s[-1] <= self.load.start_s + START_UP_S
+
+    def _span_of_the_load(self) -> Span | None:
+        flows = list(self._flows_with_a_load())
+        for trace in self._traces.by_uid.values():
+            if trace.pod.is_load:
+                flows += [flow for key, flow in trace.flows.items() if key.address != NODE or key.is_client]
+        times_s = [series.times_s for flow in flows for series in flow.values()]
+        if not times_s:
+            return None
+        return Span(min(each[0] for each in times_s), max(each[-1] for each in times_s))
+
+    def _flows_with_a_load(self) -> Iterator[Flow]:
+        for trace in self.members:
+            for key, flow in trace.flows.items():
+                if (peer := self._traces.pod_at(key.address)) is not None and peer.is_load:
+                    yield flow
+
+    def _node_only_probes(self, trace: Trace, times: Times) -> bool:
+        """Whether all that came from the pod's node is the kubelet's or the operator's."""
+        if self.load is None or trace.pod.is_polled:
+            return True
+        flows = [flow for key, flow in trace.flows.items() if key.address == NODE]
+        from_node = [series for flow in flows for series in flow.values()]
+        return not (self._node_relays or chatter.exceeds_probes(from_node, times))
+
+    def _natures(self, trace: Trace, key: FlowKey, fault: Span) -> dict[Shape, Nature]:
+        flow, times = trace.flows[key], self.times(trace, fault)
+        # Attempts to connect only say something if nothing else passed: a dead pod gets many.
+        has_payload = any(each.size != CONNECT and flow[each].times_s[0] <= fault.end_s for each in flow)
+        shapes = [each for each in flow if flow[each].count(times.loaded)]
+        shapes = [each for each in shapes if not (each.size == CONNECT and has_payload)]
+        if self._traces.are_partners(trace.pod, key.address):
+            return dict.fromkeys(shapes, "work")
+        natures = {shape: self._nature(trace, key, shape, fault) for shape in shapes}
+        by_products = chatter.handshakes(flow, natures, times, trace.connections[key])
+        if self._forwards_the_probe(trace, key, times):
+            by_products += chatter.greetings(flow, shapes, times)
+        return natures | dict.fromkeys(by_products, "chatter")
+
+    def _nature(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Nature:
+        series, times = trace.flows[key][shape], self.times(trace, fault)
+        if shape.size == OTHER_SIZE:  # Chatter repeats itself, and has few sizes.
+            return "unclear" if key.address == NODE else "work"
+        if shape.size == SCRAPE:  # Their period may be longer than the run.
+            return "work" if chatter.grew_with_the_load(series, times) else "chatter"
+        if self.ended_with_the_start_up(series) and series.count(times.loaded) >= FEWEST_AT_START:
+            return "work"
+        replicas = list(self._witnesses(trace, key, shape, fault))[:MOST_WITNESSES]
+        return chatter.nature_of(
+            series, times, replicas, is_client=key.is_client, connections=trace.connections[key]
+        )
+
+    def _forwards_the_probe(self, trace: Trace, key: FlowKey, times: Times) -> bool:
+        """Whether the peer opens about as many connections to the pod's workload as the load's probe does. A
+        TCP proxy passes each of them on, from a port of its own."""
+        if key.is_client or not self._probes_per_s or self.load is None:
+            return False
+        span = Span(self.load.start_s, times.calm.end_s)
+        flows = [flow for _, flow in self._like_flows(trace, key)]
+        opened = sum(chatter.connections_opened(flow, span) for flow in flows)
+        return 0.5 <= opened / max(self._probes_per_s * span.length_s, 1) <= 1.5
+
+    def _witnesses(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Iterator[Witness]:
+        for other, flow in self._like_flows(trace, key):
+            for each, series in flow.items():
+                if other is not trace and each.resembles(shape):
+                    yield Witness(series, self.times(other, fault))
+
+    def _like_flows(self, trace: Trace, key: FlowKey) -> Iterator[tuple[Trace, Flow]]:
+        """Yields all flows on this port between the pod's workload and the peer's."""
+        wanted = self._between_groups(key)
+        for other in self.members:
+            if other.pod.group == trace.pod.group:
+                for each, flow in other.flows.items():
+                    if self._between_groups(each) == wanted:
+                        yield other, flow
+
+    def _between_groups(self, key: FlowKey) -> FlowKey:
+        peer = self._traces.pod_at(key.address)
+        return key if peer is None else key._replace(address=peer.group)
