@@ -54,7 +54,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     checks = check_expectations(_expectations(record), findings)
     doubts = (
         *invalidity_reasons(measured, subject),
-        *idle_target_doubts(record),
+        *idle_target_doubts(record, subject.steady_state),
         *subject.doubts(),
         *unready_doubts(record, subject.unready),
     )

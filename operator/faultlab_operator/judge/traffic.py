@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Final
 
 from faultlab.contract.pod_traffic import FaultTraffic, PodTraffic
@@ -9,8 +10,12 @@ from faultlab_operator.common.formatting import names, percent
 from faultlab_operator.common.workloads import few
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
+from faultlab_operator.judge.figures.catalog import Unmeasurable
+from faultlab_operator.judge.steady.checks import SteadyState
+from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.runs.record import RunRecord
 
+FEWEST_FAILURES: Final = 5
 MOST_NAMED: Final = 4
 MOST_NOTES: Final = 2
 
@@ -20,7 +25,7 @@ def is_measured(record: RunRecord, fault: str) -> bool:
     return any(each.fault == fault and each.met != "unmeasured" for each in record.traffic)
 
 
-def idle_target_doubts(record: RunRecord) -> list[Reason]:
+def idle_target_doubts(record: RunRecord, steady: SteadyState) -> list[Reason]:
     """Returns a reason for each entry of the timeline that met nothing. Rounds and a nemesis choose their
     targets at random, so one of their faults that met traffic is enough."""
     unmatched = {fault.name for fault in record.faults if fault.matched_traffic is False}
@@ -31,7 +36,19 @@ def idle_target_doubts(record: RunRecord) -> list[Reason]:
     ]
     # Another doubt says that a fault matched no packet at all.
     idle = [each for each in idle if each.fault not in unmatched]
-    return [_reason(each) for each in idle]
+    return [_reason(each) for each in idle if not _chatter_mattered(each, steady)]
+
+
+def _chatter_mattered(traffic: FaultTraffic, steady: SteadyState) -> bool:
+    """Whether requests failed under the fault all the same, as they do if a health check decides on them."""
+    windows = [fault.window for fault in steady.timeline.faults if fault.name == traffic.fault]
+    if not windows or not _has_chatter([pod for pod in traffic.pods if pod.is_target]):
+        return False
+    with suppress(Unmeasurable):
+        period = steady.timeline.under(windows)
+        during, usual = Tally(period, steady.requests.of(period)), steady.tally("before").error_rate or 0.0
+        return during.failed >= FEWEST_FAILURES + 2 * usual * during.total
+    return False
 
 
 def traffic_notes(record: RunRecord) -> list[str]:

@@ -94,6 +94,17 @@ def exceeds_probes(all_series: Sequence[Series], times: Times) -> bool:
     return any(rate(span) > 2 * max(quiet, default=0.0) + PROBES_PER_S for span in times.under_load)
 
 
+def has_events(flow: Flow, times: Times) -> bool:
+    """Whether some of the flow's messages go one way, as those of a feed do. Such work does not depend on the
+    load, and the load's users may still get it. Chatter is a question and its answer."""
+    undisturbed = (Span(times.before.start_s, times.calm.end_s), times.after)
+    counts = {False: 0, True: 0}
+    for shape, series in flow.items():
+        if shape.size > 0:
+            counts[shape.sent] += sum(map(series.count, undisturbed))
+    return max(counts.values()) > 1.4 * min(counts.values()) + 1
+
+
 def handshakes(flow: Flow, natures: Mapping[Shape, Nature], times: Times, connections: int) -> list[Shape]:
     """Returns the shapes that only appear because a fault makes a keep-alive time out and connect again. They
     are new, and come once with each connection."""

@@ -104,6 +104,8 @@ class Streams:
             return dict.fromkeys(shapes, "work")
         natures = {shape: self._nature(trace, key, shape, fault) for shape in shapes}
         by_products = chatter.handshakes(flow, natures, times, trace.connections[key])
+        if chatter.has_events(flow, times):
+            natures |= {each: "unclear" for each in shapes if each.size > 0 and natures[each] != "work"}
         if self._forwards_the_probe(trace, key, times):
             by_products += chatter.greetings(flow, shapes, times)
         return natures | dict.fromkeys(by_products, "chatter")

@@ -90,6 +90,13 @@ def test_a_broken_bound_still_fails_but_an_anomaly_that_stays_away_does_not(tmp_
     assert verdict_of(tmp_path / "c", replace(NOTHING, met="work"), expect=anomaly).verdict == "Fail"
 
 
+@pytest.mark.parametrize(("chatter", "verdict"), [(12, "Pass"), (0, "Inconclusive")])
+def test_a_health_check_that_makes_requests_fail_was_no_chatter(tmp_path, chatter, verdict):
+    traffic = replace(NOTHING, pods=(*PODS[:3], replace(PODS[3], chatter=chatter)))
+    failing, tolerant = between(BEGINS, HEALED, UNAVAILABLE, "GET /"), ERRORS.replace("0.05", "0.6")
+    assert verdict_of(tmp_path, traffic, service=failing, expect=tolerant).verdict == verdict
+
+
 def test_the_measurement_replaces_the_guess_about_session_affinity(tmp_path):
     def sticky(record):
         return replace(

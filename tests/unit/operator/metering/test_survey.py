@@ -153,6 +153,7 @@ BUSY = {
         work("web-0", "db-0", 0.1, sizes=(None, 70)),
     ],
     "logins that come again after the heal": [*LOGINS, work("web-0", "db-0", 99, HEAL, phase_s=1)],
+    "a feed with its own publisher": [PING, Talk("web-0", "db-0", 1, sizes=(None, 33))],
     "a circuit breaker": [work("web-0", "db-0", 0.5, end_s=ONSET)],
     "a failover to it": [PING, work("web-0", "db-0", 0.5, ONSET + 1)],
     "attempts to fail over to it": [work("web-0", "db-0", 0.5, ONSET + 1, HEAL, (CONNECT, None))],
