@@ -121,11 +121,13 @@ def handshakes(flow: Flow, natures: Mapping[Shape, Nature], times: Times, connec
     return [shape for shape in new if opened / 2 <= flow[shape].count(disturbed) <= opened]
 
 
-def greetings(flow: Flow, shapes: Iterable[Shape], times: Times) -> list[Shape]:
+def greetings(flow: Flow, shapes: Iterable[Shape], times: Times, *, is_client: bool) -> list[Shape]:
     """Returns the shapes that a connection causes without sending anything: its opening, and what a server
     says first. None if the client sent anything."""
     opened = connections_opened(flow, times.loaded)
-    if any(not shape.sent and shape.size != CONNECT and flow[shape].count(times.loaded) for shape in flow):
+    if any(
+        each.sent == is_client and each.size != CONNECT and flow[each].count(times.loaded) for each in flow
+    ):
         return []
     return [shape for shape in shapes if flow[shape].count(times.loaded) <= opened]
 

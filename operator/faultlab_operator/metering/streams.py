@@ -106,8 +106,9 @@ class Streams:
         by_products = chatter.handshakes(flow, natures, times, trace.connections[key])
         if chatter.has_events(flow, times):
             natures |= {each: "unclear" for each in shapes if each.size > 0 and natures[each] != "work"}
-        if self._forwards_the_probe(trace, key, times):
-            by_products += chatter.greetings(flow, shapes, times)
+        greetings = chatter.greetings(flow, shapes, times, is_client=key.is_client)
+        if greetings and self._forwards_the_probe(trace, key, times):
+            by_products += greetings
         return natures | dict.fromkeys(by_products, "chatter")
 
     def _nature(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Nature:
@@ -124,29 +125,28 @@ class Streams:
         )
 
     def _forwards_the_probe(self, trace: Trace, key: FlowKey, times: Times) -> bool:
-        """Whether the peer opens about as many connections to the pod's workload as the load's probe does. A
+        """Whether the flow's client opens about as many connections to this port as the load's probe does. A
         TCP proxy passes each of them on, from a port of its own."""
-        if key.is_client or not self._probes_per_s or self.load is None:
+        if not self._probes_per_s or self.load is None:
             return False
-        span = Span(self.load.start_s, times.calm.end_s)
-        flows = [flow for _, flow in self._like_flows(trace, key)]
-        opened = sum(chatter.connections_opened(flow, span) for flow in flows)
+        span, client, opened = Span(self.load.start_s, times.calm.end_s), self._client_of(trace, key), 0
+        for other in self.members:
+            for each, flow in other.flows.items():
+                if each._replace(address=key.address) == key and self._client_of(other, each) == client:
+                    opened += chatter.connections_opened(flow, span)
         return 0.5 <= opened / max(self._probes_per_s * span.length_s, 1) <= 1.5
 
-    def _witnesses(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Iterator[Witness]:
-        for other, flow in self._like_flows(trace, key):
-            for each, series in flow.items():
-                if other is not trace and each.resembles(shape):
-                    yield Witness(series, self.times(other, fault))
+    def _client_of(self, trace: Trace, key: FlowKey) -> str:
+        return trace.pod.group if key.is_client else self._between_groups(key).address
 
-    def _like_flows(self, trace: Trace, key: FlowKey) -> Iterator[tuple[Trace, Flow]]:
-        """Yields all flows on this port between the pod's workload and the peer's."""
+    def _witnesses(self, trace: Trace, key: FlowKey, shape: Shape, fault: Span) -> Iterator[Witness]:
         wanted = self._between_groups(key)
         for other in self.members:
-            if other.pod.group == trace.pod.group:
-                for each, flow in other.flows.items():
-                    if self._between_groups(each) == wanted:
-                        yield other, flow
+            if other is trace or other.pod.group != trace.pod.group:
+                continue
+            for flow in (flow for each, flow in other.flows.items() if self._between_groups(each) == wanted):
+                for series in (series for each, series in flow.items() if each.resembles(shape)):
+                    yield Witness(series, self.times(other, fault))
 
     def _between_groups(self, key: FlowKey) -> FlowKey:
         peer = self._traces.pod_at(key.address)

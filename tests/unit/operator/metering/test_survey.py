@@ -212,6 +212,11 @@ def test_a_burst_at_the_start_is_not_enough_unless_the_fault_follows_at_once(cli
     assert met(logins, replace(fault_on("db-0"), injected_at=at(LOAD + 2))) == "work"
 
 
+def test_the_forwarded_probe_is_no_work_at_either_end_of_a_link():
+    talks = [*through_a_proxy("db-0"), *through_a_proxy("queue")]
+    assert met(talks, fault_on("web-0", "db-0", cut_edges=(CutEdge("web-0", "db-0"),))) == "nothing"
+
+
 def test_a_fault_on_some_ports_meets_only_their_traffic():
     talks = [work("web-0", "db-0", 0.1), PING._replace(port=9090)]
     found = [met(talks, fault_on("db-0", spec={"ports": [port]})) for port in (80, 9090)]
