@@ -306,6 +306,15 @@ ENDPOINT_SILENT: Final = Doubt(
     "only take longer to resume, lengthen settle",
     invalidates=False,
 )
+ENDPOINT_STILL_FAILING: Final = Doubt(
+    name="endpointStillFailing",
+    condition="An endpoint failed after a fault had ended, and did not succeed again.",
+    words="{endpoint} failed {times} after the fault had ended ({error}), last at {time}, and did not "
+    "succeed again. To see whether it recovers, {remedy}",
+    remedy="ask for it more often in the Locust file, or leave more time after the fault, as with a longer "
+    "settle",
+    invalidates=False,
+)
 
 # Would a new user have fared the same?
 

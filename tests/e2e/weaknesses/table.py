@@ -141,6 +141,13 @@ def breaker_that_never_closes(weak: bool) -> Document:
     return of_service(shop("stuck-breaker", weak, timeout_s=1), "catches", "/guarded", PAUSE_STOCK, RECOVERS)
 
 
+@row("^GET /guarded failed once after the fault had ended .* did not succeed again", "Inconclusive")
+def rare_endpoint_that_stays_broken(weak: bool) -> Document:
+    """Its last request fails within the time for recovering, and all others are served again."""
+    systems = shop("stuck-breaker", weak, timeout_s=1)
+    return of_service(systems, "rare_report", "/pooled", PAUSE_STOCK, {**RECOVERS, "atMost": "8s"})
+
+
 @row("^recovered: .*requests failed")
 def sessions_in_memory(weak: bool) -> Document:
     systems = app("web", "sessions-in-memory" if weak else "", kind="StatefulSet", initContainers=LOG_SHIPPER)

@@ -3,11 +3,12 @@
 `tests/e2e/recount/service.py` computes each number of these sentences a second time.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple
 
 from faultlab.contract.run import FaultRecord, PeriodCpu, PeriodFigures, RunEvent, ServiceRecord, TableRecord
+from faultlab.contract.timeouts import route_of
 from faultlab_operator.common.formatting import counted, duration, names, percent, seconds
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
@@ -16,6 +17,7 @@ from faultlab_operator.judge.replaced_pods import unrecovered
 from faultlab_operator.judge.steady.catalog import FEWEST, PERIODS, RECOVERED
 from faultlab_operator.judge.steady.checks import UNHEALTHY, SteadyState, describe_recovery
 from faultlab_operator.judge.steady.evidence import MAX_ROWS, describe_problems
+from faultlab_operator.judge.steady.periods import SHORTEST_NS, Period
 from faultlab_operator.judge.steady.recovery import Recovery
 from faultlab_operator.judge.steady.requests import printable
 from faultlab_operator.judge.steady.service import ServiceState
@@ -64,7 +66,7 @@ class ServiceAccount:
             self._recoveries = [each for each in self._recoveries if not each.lasted]
 
     def figures(self) -> ServiceRecord:
-        worst = max(self._recoveries, key=lambda each: each.after_ns, default=None)
+        worst = max(self._recoveries, key=lambda each: (each.is_open, each.after_ns), default=None)
         recovered = worst is not None and worst.lasted
         return ServiceRecord(
             periods=tuple(_figures(name, tally) for name, tally in self._tallies.items()),
@@ -79,7 +81,22 @@ class ServiceAccount:
         if not self._tallies:
             return exceptions
         labels = {name: _LABELS[name] if self._record.faults else "whole run" for name in self._tallies}
-        return _by_period(self._tallies, labels), _by_endpoint(self._tallies, labels), *exceptions
+        columns = {labels[name]: tally for name, tally in self._tallies.items() if name != "after"}
+        if (recovering := self._while_recovering()) is not None and recovering.failed:
+            columns["while recovering"] = recovering
+        if "after" in self._tallies:
+            columns[labels["after"]] = self._tallies["after"]
+        failing = {each.name for each in self._steady.still_failing.at_the_end}
+        return _by_period(self._tallies, labels), _by_endpoint(columns, failing), *exceptions
+
+    def _while_recovering(self) -> Tally | None:
+        """The time that no period covers: from each heal until the next fault, or until `after` begins."""
+        timeline, after = self._steady.timeline, self._tallies.get("after")
+        until_ns = timeline.end_ns if after is None else after.period.windows[0].start_ns
+        rests = (rest.windows[0] for rest in timeline.rests())
+        windows = (Window(rest.start_ns, min(rest.end_ns, until_ns)) for rest in rests)
+        period = Period(tuple(each for each in windows if each.length_ns >= SHORTEST_NS), timeline.end_ns)
+        return Tally(period, self._steady.requests.of(period)) if period.windows else None
 
     def story(self) -> Story:
         record, before = self._record, self._tallies.get("before")
@@ -245,10 +262,13 @@ def _by_period(tallies: Mapping[str, Tally], labels: Mapping[str, str]) -> Table
     return TableRecord("Requests by period", heads, rows)
 
 
-def _by_endpoint(tallies: Mapping[str, Tally], labels: Mapping[str, str]) -> TableRecord:
-    def rank(endpoint: str) -> tuple[int, int, str]:
-        every = tallies.values()
-        return -sum(t.failures[endpoint] for t in every), -sum(t.sent[endpoint] for t in every), endpoint
+def _by_endpoint(tallies: Mapping[str, Tally], still_failing: Container[str]) -> TableRecord:
+    """`tallies` are by their labels. The routes that are still failing come first, however rare they are."""
+
+    def rank(endpoint: str) -> tuple[bool, int, int, str]:
+        failed = sum(each.failures[endpoint] for each in tallies.values())
+        sent = sum(each.sent[endpoint] for each in tallies.values())
+        return not (failed and route_of(endpoint) in still_failing), -failed, -sent, endpoint
 
     endpoints = sorted({endpoint for tally in tallies.values() for endpoint in tally.sent}, key=rank)
     rows = tuple(
@@ -256,5 +276,5 @@ def _by_endpoint(tallies: Mapping[str, Tally], labels: Mapping[str, str]) -> Tab
         for endpoint in endpoints[:MAX_ROWS]
     )
     some = f", {MAX_ROWS} of {len(endpoints)}" if len(endpoints) > MAX_ROWS else ""
-    heads = ("endpoint", *(f"failed {label}" if len(labels) > 1 else "failed" for label in labels.values()))
+    heads = ("endpoint", *(f"failed {label}" if len(tallies) > 1 else "failed" for label in tallies))
     return TableRecord(f"Requests by endpoint{some}", heads, rows)

@@ -114,6 +114,11 @@ def what_happened(request: Mapping[str, Any]) -> str:
     return f"{problem} ({details})" if details else problem
 
 
+def describe_failure(request: Request) -> str:
+    """`rejected (the cart is empty)`."""
+    return what_happened(_described(request, ()))
+
+
 def describe_problems(problems: Mapping[str, int]) -> str:
     """`status 503 (30), connection error (2)`, or the only one without its count."""
     if len(problems) == 1:

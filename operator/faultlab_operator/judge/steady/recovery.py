@@ -78,11 +78,17 @@ class Recovery(NamedTuple):
     symptom: str
     """That sign as a clause; empty if there was none."""
     requests_since: int
+    is_open: bool = False
+    """Whether an endpoint that had failed did not succeed again, so that the trouble has no known end."""
+
+    @property
+    def ended_with_failures(self) -> bool:
+        return self.symptom == _FAILED
 
     @property
     def lasted(self) -> bool:
         """Whether the service was then well for long enough to call it recovered."""
-        return self.period.length_ns - self.after_ns >= SHORTEST_HOLD_NS
+        return not self.is_open and self.period.length_ns - self.after_ns >= SHORTEST_HOLD_NS
 
 
 @dataclass(slots=True)

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from faultlab.contract.load import LoadChange
 from faultlab.contract.run import CheckRecord
 from faultlab.contract.users import TASK
-from faultlab_operator.common.formatting import names, seconds
+from faultlab_operator.common.formatting import names, seconds, times
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
@@ -22,13 +22,14 @@ from faultlab_operator.judge.steady.affinity import missed_by_affinity
 from faultlab_operator.judge.steady.bounds import Bounds, Finding
 from faultlab_operator.judge.steady.catalog import RECOVERED, STEADY, check_of
 from faultlab_operator.judge.steady.checks import SteadyState
-from faultlab_operator.judge.steady.evidence import MAX_ROWS
+from faultlab_operator.judge.steady.evidence import MAX_ROWS, describe_failure
 from faultlab_operator.judge.steady.new_connections import NewConnections
 from faultlab_operator.judge.steady.periods import Period, in_words
-from faultlab_operator.judge.steady.recovery import Recovery, recovery
+from faultlab_operator.judge.steady.recovery import Recovery, recovery, requests_after
 from faultlab_operator.judge.steady.shutdowns import missed_shutdown
 from faultlab_operator.judge.steady.silence import MOST_NAMED, Silences
 from faultlab_operator.judge.steady.stalls import abandoned_endpoints, idle_users, is_deserted
+from faultlab_operator.judge.steady.still_failing import StillFailing
 from faultlab_operator.judge.steady.tally import Tally
 from faultlab_operator.judge.steady.timeouts import LateAnswers, slow_by_design, timeout_doubts
 from faultlab_operator.judge.steady.unclassified import CountingUnclassified, left_out
@@ -122,6 +123,7 @@ class ServiceState(SteadyState):
                 reasons += self._abandoned(before)
         with suppress(Unmeasurable):
             reasons += self._silent()
+        reasons += self._still_failing_doubts()
         return reasons
 
     @cached_property
@@ -160,8 +162,7 @@ class ServiceState(SteadyState):
         if not final:
             return []
         # Where a scenario shows that the service stays broken, what depends on it is rightly silent.
-        expected = (entry for entry in self._record.scenario_spec.expect if entry.anomaly)
-        if any(check_of(entry) == RECOVERED or entry.during == "after" for entry in expected):
+        if self._expects_lasting_damage:
             last = recovery(self.requests, self.timeline.rests()[-1], self.baseline)
             if not last.lasted:
                 return []
@@ -170,16 +171,52 @@ class ServiceState(SteadyState):
             for each in final
         ]
 
+    @property
+    def _expects_lasting_damage(self) -> bool:
+        expected = (entry for entry in self._record.scenario_spec.expect if entry.anomaly)
+        return any(check_of(entry) == RECOVERED or entry.during == "after" for entry in expected)
+
+    @cached_property
+    def still_failing(self) -> StillFailing:
+        return StillFailing(self.requests, self.timeline)
+
+    def _still_failing_doubts(self) -> Iterator[Reason]:
+        if self._record.aborted or self._expects_lasting_damage:
+            return
+        bounds = [entry for entry in self._record.scenario_spec.expect if check_of(entry) == RECOVERED]
+        if bounds:
+            failing = [each for found in self.still_failing.by_rest.values() for each in found]
+        else:  # The scenario allows any time for recovering, and a stray failure.
+            failing = [each for each in self.still_failing.at_the_end if each.failures > 1]
+        if failing and any(SteadyState.check(self, entry).result == "fail" for entry in bounds):
+            return  # That check names them, and there is nothing left to find out.
+        for each in list({each.name: each for each in failing}.values())[:MOST_NAMED]:
+            yield doubts.ENDPOINT_STILL_FAILING.about(
+                endpoint=each.name,
+                times=times(each.failures),
+                error=describe_failure(each.last),
+                time=seconds(each.last.end_ns),
+            )
+
     def _recovery(self, rest: Period) -> Recovery:
-        return self._silences.added_to(super()._recovery(rest))
+        return self.still_failing.added_to(self._silences.added_to(super()._recovery(rest)))
 
     def _not_recovered(self, name: str, message: str, worst: Recovery, limit_ns: float) -> CheckRecord:
         """A silence alone is no Fail: it may be the Locust file that did not ask, or did not reconnect."""
         without_silences = (recovery(self.requests, rest, self.baseline) for rest in self.timeline.rests())
-        if self._silences.found and all(each.after_ns <= limit_ns for each in without_silences):
+        is_in_time = all(each.after_ns <= limit_ns for each in without_silences)
+        if self._silences.found and is_in_time:
             excuse = "that may be the doing of the Locust file, which reported no failure"
             return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {excuse}")
-        return super()._not_recovered(name, message, worst, limit_ns)
+        if worst.is_open and is_in_time:
+            return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but too few requests failed to be sure")
+        record = super()._not_recovered(name, message, worst, limit_ns)
+        due_ns = worst.period.windows[0].start_ns + limit_ns
+        late = (each for each in requests_after(self.requests, worst.period) if each.end_ns > due_ns)
+        remaining = self.still_failing.describe_remaining(worst.period, late, self.baseline)
+        if record.result == "fail" and remaining:
+            return replace(record, message=f"{record.message}. After that, {remaining}")
+        return record
 
     def _unclassified(self, entry: ExpectEntry) -> str:
         """A clause about errors that `failures` left out, if the bound does not hold with them."""

@@ -145,7 +145,7 @@ def test_a_mild_fault_does_not_make_up_for_a_bad_one(tmp_path: Path) -> None:
 def test_a_recovery_that_the_next_fault_cuts_short_is_not_shown(tmp_path: Path) -> None:
     made = two_faults(service_run(between(BEGINS, 17 * S, UNAVAILABLE), RECOVERED), 13 * S, 17 * S)
     verdict = recounted(made, tmp_path)
-    assert (verdict.verdict, "then the next fault began" in verdict.reasons[0]) == ("Inconclusive", True)
+    assert (verdict.verdict, "then the next fault began" in verdict.reasons[-1]) == ("Inconclusive", True)
 
 
 def test_an_endpoint_that_stays_dead_is_not_hidden_by_the_errors_of_another(tmp_path: Path) -> None:
@@ -500,7 +500,7 @@ def test_a_service_that_fails_until_the_load_ends_is_not_said_to_have_been_well(
     expect = "{check: recovered, atMost: 20s}"
     verdict = judged(service_run(between(BEGINS, FOREVER, UNAVAILABLE), expect), tmp_path)
     assert verdict.verdict == "Inconclusive"
-    assert "had not recovered 10.0 s after the fault ended" in verdict.reasons[0]
+    assert "had not recovered 10.0 s after the fault ended" in verdict.reasons[-1]
 
 
 def test_an_abandoned_endpoint_is_noticed_among_more_urls_than_are_listed(tmp_path: Path) -> None:

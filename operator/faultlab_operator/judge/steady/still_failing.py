@@ -1,0 +1,206 @@
+"""Finds the endpoints that failed after a fault had ended, and did not succeed again. Pure.
+
+The last failure of a rare endpoint looks like the end of the trouble, although it is only the last time that
+somebody asked. So an endpoint that has failed has not recovered until it has succeeded again.
+"""
+
+from array import array
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from faultlab.contract.users import TASK
+from faultlab_operator.common.formatting import names, times
+from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.steady.evidence import describe_failure
+from faultlab_operator.judge.steady.periods import Period, Timeline
+from faultlab_operator.judge.steady.recovery import SHORTEST_HOLD_NS, Baseline, Recovery
+from faultlab_operator.judge.steady.requests import Request, Requests, status_of
+
+FIRST_MOMENTS_NS: Final = 2 * NS_PER_S
+"""Any request may fail for this long after a heal, while clients reconnect."""
+OUTAGE_GAP_NS: Final = NS_PER_S
+"""An outage is over once no request has failed for this long."""
+CHANCE: Final = 0.001
+"""Failures in a row mean nothing if they are more likely than this at the error rate before the fault."""
+FAILURES_OF_NEWCOMER: Final = 3
+"""Needed of an endpoint that was never seen to work: a single URL may just not exist."""
+MOST_ROUTES: Final = 10_000
+"""Further ones are not followed."""
+MOST_NAMED: Final = 3
+
+
+class FailingEndpoint(NamedTuple):
+    name: str
+    """A route."""
+    failures: int
+    """Since its last success, without those during a fault."""
+    last: Request
+
+
+@dataclass(slots=True)
+class _Route:
+    sent_before: int = 0
+    failed_before: int = 0
+    has_worked: bool = False
+    failures: int = 0
+    """Since its last success, without those during a fault."""
+    unexcused: int = 0
+    """Those of them that came after the first moments of a recovery."""
+    recent_starts: "array[int]" = field(default_factory=lambda: array("q"))
+    """When those of them began that came after the latest heal."""
+    last: Request | None = None
+
+    def succeed(self) -> None:
+        self.has_worked, self.last = True, None
+        self.failures = self.unexcused = 0
+        del self.recent_starts[:]
+
+    def fail(self, request: Request) -> None:
+        self.failures += 1
+        self.recent_starts.append(request.operation.start)
+        self.last = request
+
+
+class _Outage:
+    """The failures that follow a heal without a pause."""
+
+    def __init__(self, rest: Window) -> None:
+        self._rest = rest
+        self._end_ns = rest.start_ns + FIRST_MOMENTS_NS
+        self._ends_ns: Counter[str] = Counter()
+        """By route."""
+
+    def add(self, failed: Request) -> None:
+        if failed.operation.start <= self._end_ns:
+            end_ns = failed.end_ns + OUTAGE_GAP_NS
+            self._end_ns = max(self._end_ns, end_ns)
+            self._ends_ns[failed.route] = max(self._ends_ns[failed.route], end_ns)
+
+    def excuses_until_ns(self, route: str) -> int:
+        """An endpoint may fail for as long as others do, provided that their outage ends."""
+        first_moments_ns = self._rest.start_ns + FIRST_MOMENTS_NS
+        if self._end_ns - OUTAGE_GAP_NS > self._rest.end_ns - SHORTEST_HOLD_NS:
+            return first_moments_ns
+        others = (end_ns for name, end_ns in self._ends_ns.most_common(2) if name != route)
+        return max(first_moments_ns, next(others, 0))
+
+
+class StillFailing:
+    """The endpoints of one run that were still failing when the next fault began, or the load ended."""
+
+    def __init__(self, requests: Requests, timeline: Timeline) -> None:
+        self._requests = requests
+        self._routes: dict[str, _Route] = {}
+        self._usual_error_rate = 0.0
+        self.by_rest: dict[Period, list[FailingEndpoint]] = {}
+        """For each of the timeline's rests, in their order."""
+        rests, from_ns = timeline.rests(), timeline.onset_ns
+        if rests:
+            self._read_before(from_ns)
+        for rest in rests:
+            self._read_until_end_of(rest, from_ns)
+            self.by_rest[rest] = sorted(self._failing(), key=lambda each: -each.failures)
+            from_ns = rest.cutoff_ns
+
+    @property
+    def at_the_end(self) -> list[FailingEndpoint]:
+        return next(reversed(self.by_rest.values()), [])
+
+    def added_to(self, recovery: Recovery) -> Recovery:
+        """A service is not back to normal while an endpoint is still failing."""
+        failing, rest = self.by_rest[recovery.period], recovery.period.windows[0]
+        if not failing:
+            return recovery
+        until_ns = max(each.last.end_ns for each in failing) - rest.start_ns
+        if until_ns <= 0:  # Nobody has asked since an earlier fault.
+            until_ns = rest.length_ns
+        named = names([each.name for each in failing[:MOST_NAMED]])
+        symptom = f"requests failed, and {named} did not succeed again"
+        if recovery.after_ns > until_ns and not recovery.ended_with_failures:
+            symptom = f"{symptom}; also {recovery.symptom}"
+        return recovery._replace(after_ns=max(recovery.after_ns, until_ns), symptom=symptom, is_open=True)
+
+    def describe_remaining(self, rest: Period, late: Iterable[Request], baseline: Baseline) -> str:
+        """A clause that names the endpoints which failed unusually often among `late`, each with its most
+        frequent error; empty if there are none."""
+        sent: Counter[str] = Counter()
+        problems: defaultdict[str, Counter[str]] = defaultdict(Counter)
+        examples: dict[tuple[str, str], Request] = {}
+        for request in late:
+            name = request.route
+            if name in sent or len(sent) < MOST_ROUTES:
+                sent[name] += 1
+                if request.failed:
+                    problems[name][request.problem] += 1
+                    examples[name, request.problem] = request
+        failing = {each.name for each in self.by_rest[rest]}
+        clauses = []
+        for name in sorted(problems, key=lambda name: (name not in failing, -problems[name].total())):
+            usual = baseline._replace(error_rate=self._error_rate(self._routes.get(name, _Route())))
+            count, problem = problems[name].total(), problems[name].most_common(1)[0][0]
+            if name in failing or usual.too_many_failed(count, sent[name]):
+                clauses.append(f"{name} failed {times(count)}: {describe_failure(examples[name, problem])}")
+        if len(clauses) > MOST_NAMED:
+            clauses[MOST_NAMED:] = [f"{len(clauses) - MOST_NAMED:,} more failed too"]
+        return "; ".join(clauses)
+
+    def _read_before(self, onset_ns: int) -> None:
+        """With the load's first second, which may have a rare endpoint's only success."""
+        for request, route in self._between(0, onset_ns):
+            route.sent_before += 1
+            route.failed_before += request.failed
+            route.has_worked |= not request.failed
+        working = [route for route in self._routes.values() if route.has_worked]
+        if working:
+            failed = sum(route.failed_before for route in working)
+            self._usual_error_rate = failed / sum(route.sent_before for route in working)
+
+    def _read_until_end_of(self, rest: Period, from_ns: int) -> None:
+        window = rest.windows[0]
+        outage = _Outage(window)
+        for request, route in self._between(from_ns, window.end_ns):
+            if not request.failed:
+                route.succeed()
+                continue
+            outage.add(request)
+            if request.operation.start >= window.start_ns:
+                route.fail(request)
+        for name, route in self._routes.items():
+            if route.recent_starts:
+                excused_ns = outage.excuses_until_ns(name)
+                route.unexcused += sum(start_ns > excused_ns for start_ns in route.recent_starts)
+                del route.recent_starts[:]
+
+    def _between(self, start_ns: int, end_ns: int) -> Iterator[tuple[Request, _Route]]:
+        """The requests that began in this time, and either succeeded or count as failed."""
+        if start_ns >= end_ns:
+            return
+        for request in self._requests.of(Period((Window(start_ns, end_ns),), end_ns)):
+            if request.operation.start < start_ns or (request.problem and not request.failed):
+                continue
+            name = request.route
+            # A task's exception is recorded, but its success is not.
+            if (
+                name not in self._routes
+                and len(self._routes) < MOST_ROUTES
+                and not name.startswith(f"{TASK} ")
+            ):
+                self._routes[name] = _Route()
+            if name in self._routes:
+                yield request, self._routes[name]
+
+    def _error_rate(self, route: _Route) -> float:
+        """An endpoint with few requests may have had no error by chance."""
+        return max(self._usual_error_rate, route.failed_before / max(1, route.sent_before))
+
+    def _failing(self) -> Iterator[FailingEndpoint]:
+        for name, route in self._routes.items():
+            if route.last is None or self._error_rate(route) ** route.unexcused > CHANCE:
+                continue
+            # Without a status, the name may be one under which the Locust file reports nothing but errors.
+            was_answered = status_of(route.last.operation) is not None
+            if route.has_worked or (was_answered and route.unexcused >= FAILURES_OF_NEWCOMER):
+                yield FailingEndpoint(name, route.failures, route.last)
