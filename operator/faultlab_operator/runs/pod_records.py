@@ -39,6 +39,8 @@ class Restart(msgspec.Struct, frozen=True, rename="camel"):
     exit_code: int | None = None
     reason: str = ""
     """As Kubernetes gives it, such as OOMKilled."""
+    has_liveness_probe: bool = False
+    """A container's status does not say whether that probe ended it."""
 
 
 class RestartsRecord(msgspec.Struct, frozen=True, rename="camel"):

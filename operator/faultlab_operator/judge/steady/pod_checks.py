@@ -112,12 +112,18 @@ def _describe(restarts: Sequence[Restart]) -> str:
     latest = {(each.pod, each.container): each for each in restarts}
     named = []
     for (pod, container), _ in counts.most_common(MOST_NAMED):
-        last = latest[pod, container]
-        how = "" if last.exit_code is None else f" (exit code {last.exit_code})"
-        named.append(f"{container} of {pod}{' (out of memory)' if last.reason == _OUT_OF_MEMORY else how}")
+        named.append(f"{container} of {pod}{_how_it_ended(latest[pod, container])}")
     if len(counts) > MOST_NAMED:
         named.append(f"{len(counts) - MOST_NAMED:,} more")
     return f": {names(named)}" if named else ""
+
+
+def _how_it_ended(restart: Restart) -> str:
+    if restart.reason == _OUT_OF_MEMORY:
+        return " (out of memory)"
+    if restart.has_liveness_probe and restart.exit_code in _STOPPED:
+        return f" (exit code {restart.exit_code}, perhaps stopped by its liveness probe)"
+    return "" if restart.exit_code is None else f" (exit code {restart.exit_code})"
 
 
 _DECIDERS: Final[Mapping[str, Callable[[ExpectEntry, RunRecord, Sequence[Window], str], CheckRecord]]] = {

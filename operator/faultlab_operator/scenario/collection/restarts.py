@@ -6,7 +6,7 @@ A container counts when it ends, not when it starts again: the kubelet's back-of
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from faultlab_operator.common.containers import container_names, container_status
+from faultlab_operator.common.containers import container_names, container_spec, container_status
 from faultlab_operator.runs.pod_records import Restart, RestartsRecord
 
 MOST_RESTARTS: Final = 10_000
@@ -39,7 +39,8 @@ class RestartLog:
                         self._excused.add(container_id)
                     elif container_id not in self._ended and len(self._ended) < MOST_RESTARTS:
                         code, reason = how.get("exitCode"), how.get("reason") or ""
-                        self._ended[container_id] = Restart(time_ns, pod_name, name, code, reason)
+                        is_probed = bool(container_spec(pod, name).get("livenessProbe"))
+                        self._ended[container_id] = Restart(time_ns, pod_name, name, code, reason, is_probed)
         if self._since_ns is None:
             self._since_ns = time_ns
 

@@ -90,6 +90,12 @@ def test_a_container_counts_once_and_already_while_it_backs_off():
     assert found == (Restart(1, "web-0", "app", 1, "Error"),)
 
 
+def test_a_restart_says_whether_its_container_has_a_liveness_probe():
+    probed = pod("b", "a")
+    probed["spec"]["containers"][0]["livenessProbe"] = {"tcpSocket": {"port": 80}}
+    assert restarts_in(pod("a"), probed)[0].has_liveness_probe
+
+
 def test_a_container_that_ended_without_a_trace_counts():
     assert restarts_in(pod("a"), pod("b")) == (Restart(1, "web-0", "app"),)
 
