@@ -351,6 +351,9 @@ class LoadPace(msgspec.Struct, frozen=True, rename="camel"):
     error."""
 
 
+START_UP_NS: Final = 1_000_000_000
+"""Not judged after the load's first request: connections are opened and caches filled."""
+
 PROCESSES_PER_WORKER: Final = 10_000_000
 """In a history, the clients of worker N have the process numbers from N times this on."""
 
@@ -437,6 +440,9 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """The names of the locustfile's options with `is_secret=True`; None without a locustfile."""
     leaders: dict[str, str | None] | None = None
     """By member: whom the `leader` of the user's client names there. None without that method."""
+    past_start_up: int | None = None
+    """The completed requests to a service that began after the load's start-up, so that a verdict counts
+    them. None from an older load."""
 
 
 def percentile(sorted_values: list[float], fraction: float) -> float | None:

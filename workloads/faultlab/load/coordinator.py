@@ -296,6 +296,7 @@ class Coordinator(Generic[WorkerT]):
             shaped_by=self._shaped_by,
             longest_wait_ms=max((report.longest_wait_ms for report in reports), default=0.0),
             oldest_request_ms=max((report.oldest_request_ms for report in reports), default=0.0),
+            past_start_up=sum(report.past_start_up for report in reports),
             addresses=self._addresses,
             leaders=next((report.leaders for report in reports if report.leaders is not None), None),
         )

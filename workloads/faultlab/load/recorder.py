@@ -83,6 +83,8 @@ class Recorder:
         """The latency histogram of ok operations, in the buckets of LoadStatus."""
         self.latency_sum_s = 0.0
         self.first_completion_ns: int | None = None
+        self.past_start_up = 0
+        """See `LoadStatus.past_start_up`."""
         self._completions: deque[Completion] = deque()
         self._writes_offered: deque[int] = deque()
 

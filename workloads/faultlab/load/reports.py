@@ -41,6 +41,8 @@ class WorkerReport(msgspec.Struct):
     """For a load on a service: when this process stood still."""
     saw_long_fork: bool = False
     leaders: dict[str, str | None] | None = None
+    past_start_up: int = 0
+    """See `LoadStatus.past_start_up`."""
     pid: int = msgspec.field(default_factory=os.getpid)
 
 
@@ -65,6 +67,7 @@ def report_of(worker: BaseWorker) -> WorkerReport:
         oldest_request_ms=worker.oldest_request_ms(),
         saw_long_fork=worker.saw_long_fork(),
         leaders=worker.leaders(),
+        past_start_up=recorder.past_start_up,
     )
 
 

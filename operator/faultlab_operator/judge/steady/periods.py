@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
-from faultlab.contract.load import LoadChange
+from faultlab.contract.load import START_UP_NS, LoadChange
 from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
@@ -12,8 +12,6 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.catalog import recovery_allowance_s
 from faultlab_operator.judge.windows import FaultWindow, history_ns
 
-START_UP_NS: Final = NS_PER_S
-"""Left out after the load's first request: connections are opened and caches filled."""
 SHORTEST_NS: Final = 500 * NS_PER_MS
 _TENTH_NS: Final = 100 * NS_PER_MS
 

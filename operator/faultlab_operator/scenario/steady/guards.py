@@ -25,7 +25,7 @@ MEASURED_S: Final = 2.5
 FEWEST_ERRORS: Final = 3
 """At a few requests a second, one or two errors are a large share."""
 START_UP_SHARE: Final = 1.3
-"""The load's first second is not judged, so the warm-up needs more requests than a bound does."""
+"""The load's first second is not judged, and an older load does not say how many requests it had."""
 SILENT_START_S: Final = 30.0
 
 
@@ -62,6 +62,9 @@ def lacks_requests(spec: ScenarioSpec, status: LoadStatus) -> bool:
     """Whether a longer warm-up would give the baseline that the expectations need."""
     early = (each.entry() for each in spec.expectations if each.during in ("before", "warmUp"))
     needed = max(map(needed_requests, early), default=FEWEST)
+    # Users who think for long all send their first request in the start-up, and then nothing for a while.
+    if status.past_start_up is not None and status.past_start_up < needed:
+        return True
     return status.ok + status.fail + status.info < START_UP_SHARE * needed or not status.ok
 
 

@@ -54,6 +54,17 @@ def test_the_warm_up_waits_for_the_requests_that_a_bound_needs() -> None:
     assert 10 < lasted(world, "WarmUp", "Fault") < 15
 
 
+@pytest.mark.parametrize(("per_second", "warms_up_s"), [(2, 10), (0, 20)])
+def test_the_requests_of_the_start_up_do_not_shorten_the_warm_up(per_second: int, warms_up_s: int) -> None:
+    def after_a_burst(world: SimulatedWorld) -> dict[str, Any]:
+        assert world.seen.load.status is not None
+        later = per_second * world.seen.load.status.monotonic_ns // 10**9
+        return {"ok": 30 + later, "past_start_up": later}
+
+    world = run(spec(expect=[RECOVERED], warmUp={"duration": "5s"}), after_a_burst)
+    assert lasted(world, "WarmUp", "Fault") == pytest.approx(warms_up_s, abs=1)
+
+
 def test_a_slow_service_is_not_offered_less() -> None:
     slow = {"offered_per_second": 1000.0, "pace": LoadPace(3.0, 20.0, 900.0)}
     world = run(spec(expect=[RECOVERED]), lambda _: slow)

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import msgspec
 
+from faultlab.contract.load import START_UP_NS
 from faultlab.contract.timeouts import Timeouts
 from faultlab.history.events import Event, EventType
 from faultlab.load.recorder import Completion, Recorder
@@ -22,6 +23,8 @@ from faultlab.load.service.masking import SECRETS
 
 HOLD_NS: Final = 500_000_000
 """How long events wait for earlier ones."""
+ROUNDING_NS: Final = 100_000_000
+"""A verdict rounds the end of the start-up up to a tenth of a second."""
 LONGEST_KEY: Final = 200
 LONGEST_MEMBER: Final = 63
 _TIME: Final = attrgetter("time")
@@ -65,6 +68,7 @@ class RequestRecorder(Recorder):
         self.ended: list[Ended] = []
         """Where requests are put as they end. Working on many at once costs much less."""
         self._counted_ns = 0
+        self._first_begin_ns = sys.maxsize
         self._held: list[Event] = []
         self._written_until = 0
 
@@ -92,6 +96,8 @@ class RequestRecorder(Recorder):
             is_long = long_requests.exist and long_requests.is_in_time(method, name, latency_ms)
             served_by = member or self._service
             self.count(outcome, self._counted_ns, latency_ms, served_by, error, waits_by_design=is_long)
+            self._first_begin_ns = min(self._first_begin_ns, begin_ns)
+            self.past_start_up += begin_ns - self._first_begin_ns >= START_UP_NS + ROUNDING_NS
             if not keeps:
                 continue
             lane = lanes[0] if lanes and lanes[0].free_ns < begin_ns else self._other_lane(lanes, begin_ns)
