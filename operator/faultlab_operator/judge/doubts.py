@@ -298,7 +298,7 @@ ENDPOINTS_ABANDONED: Final = Doubt(
 )
 ENDPOINT_SILENT: Final = Doubt(
     name="endpointSilent",
-    condition="An endpoint was in steady use until a fault, and was never used again.",
+    condition="An endpoint was in steady use until a fault, and fell silent for all or some of its users.",
     words="{endpoint} was in steady use until the fault, and never again after {time}, although about "
     "{due:,} more requests were due. Either the service stopped sending, or the Locust file stopped "
     "asking. {remedy}",

@@ -179,11 +179,15 @@ def _slow(run: Run) -> int:
 
 
 def _ends_of_silences(run: Run, fault: Fault, end: int) -> list[int]:
-    """When an endpoint was used again after 3 s or more; `end` if it never was."""
-    moments = {call.invoke.get("key"): [fault.end] for call in run.calls if call.start < fault.start}
+    """When an endpoint was used again after 3 s or more; `end` if one of its users never did."""
+    moments: dict[tuple[str | None, int | None], list[int]] = {}
     for call in run.calls:
-        if fault.end < call.start < end:
-            moments.get(call.invoke.get("key"), []).append(call.start)
+        endpoint, user = call.invoke.get("key"), call.invoke.get("session", call.invoke["process"])
+        for subject in ((endpoint, None), (endpoint, user)):
+            if call.start < fault.start:
+                moments.setdefault(subject, [fault.end])
+            elif fault.end < call.start < end:
+                moments.get(subject, []).append(call.start)
     pairs = (pair for starts in moments.values() for pair in pairwise([*starts, end]))
     return [later for earlier, later in pairs if later - earlier >= 3 * 10**9]
 

@@ -127,6 +127,11 @@ class SteadyState:
         return recovery(self.requests, rest, self.baseline)
 
     @property
+    def _excusing_machines(self) -> Machines:
+        """The machines, with only those busy times that can explain a broken bound."""
+        return self.machines
+
+    @property
     def _already(self) -> str:
         """The words for a system that failed requests before the fault."""
         return "the service was already unhealthy before the fault"
@@ -200,7 +205,7 @@ class SteadyState:
 
     def _excuse(self, entry: ExpectEntry, bounds: Bounds, period: Period) -> str:
         """What else than the service may have broken a bound by slowness; empty if nothing."""
-        figure, during, machines = check_of(entry), entry.during or "", self.machines
+        figure, during, machines = check_of(entry), entry.during or "", self._excusing_machines
         if not machines.busy_ns(period.windows):
             return ""
         if figure not in _OF_SPEED:
@@ -210,6 +215,9 @@ class SteadyState:
         if figure == "throughput":
             calm = period._replace(windows=machines.calm(period.windows))
             rest = Tally(calm, self.requests.of(calm)) if calm.windows else None
+            # Busy times are left in only where the endpoint was silent, so there may be nothing to compare.
+            if rest is not None and not rest.total and self.machines.busy_ns(calm.windows):
+                return ""
         else:
             # What failed was more than slow, whenever it came.
             kept = (
@@ -279,7 +287,7 @@ class SteadyState:
         limit_ns, expected = Duration(entry.at_most or "").ms * NS_PER_MS, f"at most {entry.at_most} expected"
         worst, last = _slowest(self.recoveries), self.recoveries[-1]
         if worst.after_ns > limit_ns:
-            return self._not_recovered(name, f"{describe_recovery(worst)}; {expected}", worst, limit_ns)
+            return self._not_recovered(name, expected, worst, limit_ns)
         if last.symptom and not last.lasted:
             advice = "use a longer settle, and a shape that lasts as long"
             raise Unmeasurable(f"{describe_recovery(last)}, and then the load ended: {advice}")
@@ -310,12 +318,13 @@ class SteadyState:
             name, "pass", 0, 0.0, f"{describe_recovery(shown)}; {expected}", held=_recovery_time(shown)
         )
 
-    def _not_recovered(self, name: str, message: str, worst: Recovery, limit_ns: float) -> CheckRecord:
+    def _not_recovered(self, name: str, expected: str, worst: Recovery, limit_ns: float) -> CheckRecord:
+        message = f"{describe_recovery(worst)}; {expected}"
         due_ns, baseline = worst.period.windows[0].start_ns + limit_ns, self.baseline
         late = (each for each in requests_after(self.requests, worst.period) if each.end_ns > due_ns)
         evidence = evidence_of(late, lambda each: each.failed or baseline.is_slow(each), self.timeline.faults)
         if self.machines.busy:
-            was_busy = self.machines.was_busy
+            was_busy = self._excusing_machines.was_busy
             rests = (recovery(self.requests, each.period, baseline, was_busy) for each in self.recoveries)
             if _slowest(rests).after_ns <= limit_ns:
                 busy = self.machines.describe(worst.period.windows, in_words("after"))

@@ -6,6 +6,7 @@ while others use much of its CPU time too.
 
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
+from copy import copy
 from itertools import pairwise
 from statistics import median
 from typing import Final, NamedTuple
@@ -52,6 +53,13 @@ class Machines:
         self.busy = _merged(busy)
         self._ends = [window.end_ns for window in self.busy]
 
+    def except_in(self, windows: Iterable[Window]) -> "Machines":
+        """The same machines, which do not count as busy in these windows."""
+        other = copy(self)
+        other.busy = _without(self.busy, _merged(windows))
+        other._ends = [window.end_ns for window in other.busy]
+        return other
+
     def was_busy(self, start_ns: int, end_ns: int) -> bool:
         """Whether a machine was busy at any moment of this time."""
         place = bisect_right(self._ends, start_ns)
@@ -59,16 +67,7 @@ class Machines:
 
     def calm(self, windows: Iterable[Window]) -> tuple[Window, ...]:
         """What is left of the windows without the busy times."""
-        left = []
-        for window in windows:
-            start_ns = window.start_ns
-            for busy in self.busy[bisect_right(self._ends, start_ns) :]:
-                if busy.start_ns >= window.end_ns:
-                    break
-                left.append(Window(start_ns, busy.start_ns))
-                start_ns = busy.end_ns
-            left.append(Window(start_ns, window.end_ns))
-        return tuple(window for window in left if window.end_ns > window.start_ns)
+        return tuple(_without(windows, self.busy))
 
     def busy_ns(self, windows: Sequence[Window]) -> int:
         return _length_ns(windows) - _length_ns(self.calm(windows))
@@ -136,6 +135,20 @@ def _merged(windows: Iterable[Window]) -> list[Window]:
         else:
             merged.append(window)
     return merged
+
+
+def _without(windows: Iterable[Window], holes: Sequence[Window]) -> list[Window]:
+    """What is left of the windows. The holes are in order, and do not overlap."""
+    left = []
+    for window in windows:
+        start_ns = window.start_ns
+        for hole in holes[bisect_right(holes, start_ns, key=lambda each: each.end_ns) :]:
+            if hole.start_ns >= window.end_ns:
+                break
+            left.append(Window(start_ns, hole.start_ns))
+            start_ns = hole.end_ns
+        left.append(Window(start_ns, window.end_ns))
+    return [window for window in left if window.end_ns > window.start_ns]
 
 
 def _length_ns(windows: Iterable[Window]) -> int:

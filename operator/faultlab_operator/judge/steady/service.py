@@ -21,13 +21,15 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.affinity import missed_by_affinity
 from faultlab_operator.judge.steady.bounds import Bounds, Finding
 from faultlab_operator.judge.steady.catalog import RECOVERED, STEADY, check_of
-from faultlab_operator.judge.steady.checks import SteadyState
+from faultlab_operator.judge.steady.checks import SteadyState, describe_recovery
 from faultlab_operator.judge.steady.evidence import MAX_ROWS, describe_failure
+from faultlab_operator.judge.steady.machine import Machines
 from faultlab_operator.judge.steady.new_connections import NewConnections
 from faultlab_operator.judge.steady.periods import Period, in_words
 from faultlab_operator.judge.steady.recovery import Recovery, recovery, requests_after
+from faultlab_operator.judge.steady.requests import Requests
 from faultlab_operator.judge.steady.shutdowns import missed_shutdown
-from faultlab_operator.judge.steady.silence import MOST_NAMED, Silences
+from faultlab_operator.judge.steady.silence import MOST_NAMED, Silences, silent_among_others
 from faultlab_operator.judge.steady.stalls import abandoned_endpoints, idle_users, is_deserted
 from faultlab_operator.judge.steady.still_failing import StillFailing
 from faultlab_operator.judge.steady.tally import Tally
@@ -167,7 +169,9 @@ class ServiceState(SteadyState):
             if not last.lasted:
                 return []
         return [
-            doubts.ENDPOINT_SILENT.about(endpoint=each.name, time=seconds(each.window.start_ns), due=each.due)
+            doubts.ENDPOINT_SILENT.about(
+                endpoint=each.subject, time=seconds(each.window.start_ns), due=each.due
+            )
             for each in final
         ]
 
@@ -201,22 +205,39 @@ class ServiceState(SteadyState):
     def _recovery(self, rest: Period) -> Recovery:
         return self.still_failing.added_to(self._silences.added_to(super()._recovery(rest)))
 
-    def _not_recovered(self, name: str, message: str, worst: Recovery, limit_ns: float) -> CheckRecord:
-        """A silence alone is no Fail: it may be the Locust file that did not ask, or did not reconnect."""
-        without_silences = (recovery(self.requests, rest, self.baseline) for rest in self.timeline.rests())
-        is_in_time = all(each.after_ns <= limit_ns for each in without_silences)
-        if self._silences.found and is_in_time:
-            excuse = "that may be the doing of the Locust file, which reported no failure"
-            return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {excuse}")
-        if worst.is_open and is_in_time:
-            return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but too few requests failed to be sure")
-        record = super()._not_recovered(name, message, worst, limit_ns)
+    @cached_property
+    def _excusing_machines(self) -> Machines:
+        if not self._endpoint or not self.machines.busy:
+            return self.machines
+        everything = Requests(self._run.operations, self._record.scenario_spec)
+        return self.machines.except_in(silent_among_others(self.requests, everything, self.timeline))
+
+    def _not_recovered(self, name: str, expected: str, worst: Recovery, limit_ns: float) -> CheckRecord:
+        record = super()._not_recovered(name, expected, worst, limit_ns)
+        if record.result != "fail":
+            message = self._why_not_a_fail(expected, worst, limit_ns)
+            return CheckRecord(name, "unknown", 0, 0.0, message) if message else record
         due_ns = worst.period.windows[0].start_ns + limit_ns
         late = (each for each in requests_after(self.requests, worst.period) if each.end_ns > due_ns)
         remaining = self.still_failing.describe_remaining(worst.period, late, self.baseline)
-        if record.result == "fail" and remaining:
+        if remaining:
             return replace(record, message=f"{record.message}. After that, {remaining}")
         return record
+
+    def _why_not_a_fail(self, expected: str, worst: Recovery, limit_ns: float) -> str:
+        """The message for a late recovery that a busy machine does not explain; empty if one may."""
+        rests, was_busy = self.timeline.rests(), self._excusing_machines.was_busy
+        # A silence alone is no Fail: it may be the Locust file that did not ask, or did not reconnect.
+        for rest in rests if self._silences.found else ():
+            excused = recovery(self.requests, rest, self.baseline, was_busy)
+            with_silences = self._silences.added_to(excused)
+            if with_silences.after_ns > max(limit_ns, excused.after_ns):
+                excuse = "that may be the doing of the Locust file, which reported no failure"
+                return f"{describe_recovery(with_silences)}; {expected}; but {excuse}"
+        plain = (recovery(self.requests, rest, self.baseline) for rest in rests)
+        if worst.is_open and all(each.after_ns <= limit_ns for each in plain):
+            return f"{describe_recovery(worst)}; {expected}; but too few requests failed to be sure"
+        return ""
 
     def _unclassified(self, entry: ExpectEntry) -> str:
         """A clause about errors that `failures` left out, if the bound does not hold with them."""

@@ -9,6 +9,8 @@ import pytest
 from msgspec.structs import replace
 
 from faultlab.history.events import Event
+from faultlab_operator.common.times import wall_ns
+from faultlab_operator.runs.record import CpuReading, MachineCpu
 
 from tests.unit.operator.judge.sample import MS, S, Sample, at
 from tests.unit.operator.judge.service_run import (
@@ -28,6 +30,7 @@ from tests.unit.operator.judge.test_steady_state import FOREVER, results
 pytestmark = pytest.mark.slow
 RECOVERED = "{check: recovered, atMost: 5s}"
 BOTH = f"{ERRORS}, {RECOVERED}"
+NO_FAULT_BOUND = "{check: errorRate, during: before, atMost: '0.05'}"
 NEWS = "WS news"
 _processes = count(100_000)
 
@@ -36,14 +39,16 @@ def sound(expect: str = BOTH) -> Sample:
     return service_run(lambda *_: OK, expect, wait_ms=250)
 
 
-def add(made: Sample, key: str, user: int, times_ns: Iterable[int], answer: Answer = OK) -> Sample:
-    """`{}` in the key stands for a word that differs each time."""
+def add(
+    made: Sample, key: str, user: int, times_ns: Iterable[int], answer: Answer = OK, status: int | None = None
+) -> Sample:
+    """`{}` in the key stands for a word that differs each time. Only HTTP has a status."""
     for time_ns in times_ns:
         process = next(_processes)
         name = key.format(f"m{process}x")
         made.history += [
             Event(process, "invoke", "request", name, None, time_ns, session=user),
-            Event(process, answer.outcome, "request", name, None, time_ns + MS, error=answer.error),
+            Event(process, answer.outcome, "request", name, status, time_ns + MS, error=answer.error),
         ]
     return made
 
@@ -74,6 +79,8 @@ def test_messages_that_never_resume_are_named_and_nothing_is_called_normal(tmp_p
         ([(0, BEGINS)], "Inconclusive"),
         ([(0, 16 * S)], "Inconclusive"),
         ([(0, BEGINS), (HEALED, HEALED + S)], "Inconclusive"),
+        ([(0, BEGINS), (HEALED, HEALED + 4 * S)], "Inconclusive"),
+        ([(0, BEGINS), (HEALED, HEALED + 6 * S)], "Pass"),
         ([(0, BEGINS), (HEALED, ENDS)], "Pass"),
         ([(0, BEGINS), (28 * S, ENDS)], "Pass"),
         ([(0, 7 * S)], "Pass"),
@@ -86,6 +93,8 @@ def test_messages_that_never_resume_are_named_and_nothing_is_called_normal(tmp_p
         "ends with the fault",
         "ends within it, as in a rollout",
         "only a backlog comes",
+        "resumes and soon dies",
+        "resumes for longer than it is then silent",
         "resumes at once",
         "resumes late",
         "had ended before",
@@ -215,3 +224,97 @@ def test_a_silence_is_no_proof_of_an_expected_anomaly(tmp_path: Path) -> None:
 def test_users_who_hang_elsewhere_do_not_prolong_the_recovery(tmp_path: Path) -> None:
     made = service_run(between(BEGINS, 24_800 * MS, UNAVAILABLE, "GET /cart"), RECOVERED, wait_ms=250)
     assert judged(pushed(made, (0, BEGINS), (25 * S, ENDS)), tmp_path).verdict == "Pass"
+
+
+@pytest.mark.parametrize("resumed", [1, 4])
+def test_users_who_never_get_a_feed_again_are_missed_although_others_do(tmp_path: Path, resumed: int) -> None:
+    made = sound()
+    for user in range(5):
+        add(made, NEWS, user, range(0, BEGINS, 500 * MS))
+        add(made, NEWS, user, range(HEALED, ENDS, 500 * MS) if user < resumed else ())
+    verdict = recounted(made, tmp_path)
+    assert (results(verdict), verdict.doubts) == ("pass unknown", ("endpointSilent",))
+    assert verdict.reasons[0].startswith(f"WS news (for {5 - resumed} of its 5 users) was in steady use")
+    assert "back to normal" not in str(verdict)
+
+
+def test_a_user_whose_polling_ends_with_a_failure_is_missed(tmp_path: Path) -> None:
+    made = sound(NO_FAULT_BOUND)
+    for user, end_ns in enumerate((BEGINS, ENDS, ENDS)):
+        add(made, "GET /poll", user, range(0, end_ns, 500 * MS), status=200)
+    add(made, "GET /poll", 0, [BEGINS], UNAVAILABLE, 503)
+    assert judged(made, tmp_path).doubts == ("endpointSilent",)
+
+
+@pytest.mark.parametrize(
+    "why", ["shares one feed", "is replaced", "has left", "moves on", "asks no more", "has finished"]
+)
+def test_a_user_may_have_its_own_reason_to_do_without_an_endpoint(tmp_path: Path, why: str) -> None:
+    """User 0 uses the endpoint until the fault, and user 1 throughout."""
+    made, every_ns = sound(NO_FAULT_BOUND), 250 * MS
+    user, status = 20 if why == "has left" else 0, 200 if why == "asks no more" else None
+    add(made, "RPC step", user, range(0, BEGINS, every_ns), status=status)
+    add(made, "RPC step", 1, range(0, ENDS, 4 * every_ns if why == "has finished" else every_ns))
+    if why in ("shares one feed", "is replaced"):
+        add(made, "RPC step", 1 if why == "shares one feed" else 21, range(HEALED + 5 * MS, ENDS, every_ns))
+    if why == "moves on":
+        add(made, "RPC other", user, range(BEGINS, ENDS, S))
+    assert judged(made, tmp_path).verdict == "Pass"
+
+
+def test_users_who_ask_at_random_are_not_missed(tmp_path: Path) -> None:
+    """Some of so many look steady before the fault, and by chance never ask again."""
+    made, chance = sound(ERRORS), random.Random(1)
+    for user in range(100, 400):
+        add(made, "RPC often", user, range(user * MS, ENDS, 4 * S))
+        add(made, "RPC rare", user, sorted(chance.randrange(BEGINS) for _ in range(chance.randint(0, 5))))
+        add(
+            made,
+            "RPC rare",
+            user,
+            sorted(chance.randrange(HEALED, ENDS) for _ in range(chance.randint(0, 2))),
+        )
+    assert judged(made, tmp_path).verdict == "Pass"
+
+
+@pytest.mark.parametrize("how", ["over HTTP", "then the next step", "one by one", "after failures"])
+def test_a_sequence_that_finishes_soon_after_the_fault_is_not_missed(tmp_path: Path, how: str) -> None:
+    made, status = sound(NO_FAULT_BOUND), 200 if how == "over HTTP" else None
+    for user in range(3):
+        delay_ns = user * 700 * MS if how == "one by one" else 0
+        add(made, "PUT /part", user, range(0, BEGINS, 500 * MS), status=status)
+        add(made, "PUT /part", user, range(HEALED, 22_600 * MS + delay_ns, 500 * MS), status=status)
+        if how == "then the next step":
+            add(made, "GET /upload", user, range(23 * S, ENDS, S))
+        if how == "after failures":
+            add(made, "PUT /part", user, range(BEGINS, HEALED, 500 * MS), UNAVAILABLE)
+    assert judged(made, tmp_path).verdict == "Pass"
+
+
+def on_a_busy_machine(made: Sample) -> Sample:
+    readings = tuple(CpuReading(wall_ns(at(s * S)), 0.5 * s, 0.2 * s, 1.5 * s) for s in range(32))
+    made.change(cpu=(MachineCpu(("node",), 2, readings),))
+    return made
+
+
+@pytest.mark.parametrize(
+    "bound", ["check: recovered, atMost: 3s", "check: throughput, during: after, atLeast: '4'"]
+)
+@pytest.mark.parametrize(("how", "result"), [("silent", "fail"), ("slower", "unknown")])
+def test_a_busy_machine_explains_a_lower_rate_but_no_silence_while_others_are_served(
+    tmp_path: Path, bound: str, how: str, result: str
+) -> None:
+    made = sound(f"{{{bound}, endpoint: {NEWS}}}")
+    pushed(made, (0, HEALED + (0 if how == "slower" else 3 * S)), users=range(8))
+    if how == "slower":
+        pushed(made, (HEALED, ENDS))
+    verdict = judged(on_a_busy_machine(made), tmp_path)
+    assert results(verdict) == result
+    assert ("kept the machine busy" in verdict.checks[0].message) == (how != "silent")
+
+
+def test_a_busy_machine_is_not_blamed_for_a_silence_that_delays_the_recovery(tmp_path: Path) -> None:
+    made = pushed(sound(RECOVERED), (0, BEGINS), users=range(10))
+    [check] = judged(on_a_busy_machine(made), tmp_path).checks
+    assert (check.result, "busy" in check.message) == ("unknown", False)
+    assert "nothing was recorded for WS news" in check.message

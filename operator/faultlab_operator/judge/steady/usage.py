@@ -1,0 +1,143 @@
+"""Measures when an endpoint was used, by whom, and how steadily. Pure."""
+
+from array import array
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from math import sqrt
+from statistics import fmean
+from typing import Final, NamedTuple
+
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.steady.requests import Request, status_of
+from faultlab_operator.judge.steady.stalls import User
+
+SHORTEST_USE_NS: Final = 2 * NS_PER_S
+LONG_USE_NS: Final = 10 * NS_PER_S
+"""An endpoint is in steady use after this long, or after half of the time before the first fault."""
+ONSET_ERROR_NS: Final = 250 * NS_PER_MS
+"""A fault may take effect this much sooner than its recorded onset."""
+
+
+class Pace(NamedTuple):
+    """How an endpoint was used before the first fault."""
+
+    per_second: float
+    """Without bursts: what a user sent in quick succession counts once."""
+    longest_gap_ns: int
+
+    @property
+    def tolerated_gap_ns(self) -> int:
+        """After a longer one, the endpoint is no longer in use."""
+        return self.longest_gap_ns * 3 // 2 + ONSET_ERROR_NS
+
+
+class Usage:
+    """The requests for one endpoint, in the order in which they began."""
+
+    def __init__(self) -> None:
+        self.starts, self.ends = array("q"), array("q")
+        self.served = bytearray()
+        self.has_status = bytearray()
+        self.places: defaultdict[User, array[int]] = defaultdict(lambda: array("q"))
+        """Where each user's requests are in the other arrays."""
+
+    def add(self, request: Request) -> None:
+        has_status = status_of(request.operation) is not None
+        self._append(request.user, request.operation.start, request.end_ns, not request.problem, has_status)
+
+    def _append(self, user: User, start_ns: int, end_ns: int, served: int, has_status: int) -> None:
+        self.places[user].append(len(self.starts))
+        self.starts.append(start_ns)
+        self.ends.append(end_ns)
+        self.served.append(served)
+        self.has_status.append(has_status)
+
+    def of(self, user: User) -> "Usage":
+        own = Usage()
+        for place in self.places[user]:
+            own._append(
+                user, self.starts[place], self.ends[place], self.served[place], self.has_status[place]
+            )
+        return own
+
+    def count_before(self, time_ns: int) -> int:
+        return bisect_left(self.starts, time_ns)
+
+    def places_before(self, time_ns: int) -> dict[User, Sequence[int]]:
+        """The places of the requests that had begun by then, for each user who had any."""
+        count = self.count_before(time_ns)
+        return {user: own[: bisect_left(own, count)] for user, own in self.places.items() if own[0] < count}
+
+    def starts_at(self, places: Sequence[int]) -> list[int]:
+        return [self.starts[place] for place in places]
+
+    def served_in(self, window: Window) -> int:
+        return sum(self.served[self.count_before(window.start_ns) : self.count_before(window.end_ns)])
+
+    def gaps(self, end_ns: int) -> Iterator[Window]:
+        """The times in which none was open."""
+        open_until_ns = self.starts[0]
+        for start_ns, ended_ns in zip(self.starts, self.ends, strict=True):
+            if start_ns > open_until_ns:
+                yield Window(open_until_ns, start_ns)
+            open_until_ns = max(open_until_ns, ended_ns)
+        if end_ns > open_until_ns:
+            yield Window(open_until_ns, end_ns)
+
+    def longest_gap_of_a_user_ns(self, window: Window) -> int:
+        return max(self._gaps_of_users(window), default=0)
+
+    def _gaps_of_users(self, window: Window) -> Iterator[int]:
+        """The times from each request to the same user's next, where both began in the window."""
+        first = self.count_before(window.start_ns)
+        for places in self.places_before(window.end_ns).values():
+            for earlier, later in pairwise(places[bisect_left(places, first) :]):
+                yield self.starts[later] - self.starts[earlier]
+
+    def steady_pace(self, onset_ns: int) -> Pace | None:
+        """None unless the endpoint was served again and again before the first fault."""
+        served = self.served_in(Window(0, onset_ns))
+        if served < 2:
+            return None
+        length_ns = onset_ns - self.starts[0]
+        if length_ns < max(SHORTEST_USE_NS, min(onset_ns // 2, LONG_USE_NS)):
+            return None
+        gap_ns = longest_gap_ns(self.starts[: self.count_before(onset_ns)])
+        if gap_ns > length_ns / 2:
+            return None
+        by_user = [self.starts_at(places) for places in self.places_before(onset_ns).values()]
+        # While users are being started, their logins are steady too. But none of them comes back to it.
+        if not any(starts[-1] - starts[0] >= min(length_ns // 2, LONG_USE_NS) for starts in by_user):
+            return None
+        occasions = sum(_count_bursts_once(starts, gap_ns // 3) for starts in by_user)
+        return Pace((min(served, occasions) - 1) * NS_PER_S / length_ns, gap_ns)
+
+    def fell_by(self, missing: float, window: Window, onset_ns: int) -> bool:
+        """Whether the window had at least `missing` fewer requests than at the rate before the first fault,
+        and fewer than chance explains. Requires a steady pace."""
+        before = Window(self.starts[0], onset_ns)
+        gaps_ns = list(self._gaps_of_users(before))
+        scale = window.length_ns / before.length_ns
+        usual = len(gaps_ns) * scale
+        # A count of random arrivals varies by its square root, and one of regular ticks hardly at all.
+        # Users who take turns at one random feed each see it as more regular than it is.
+        mean_ns = fmean(gaps_ns)
+        variance = fmean((gap_ns / mean_ns - 1) ** 2 for gap_ns in gaps_ns)
+        randomness = min(1.0, variance * len(self.places))
+        by_chance = 3 * sqrt(randomness * usual * (1 + scale))
+        return usual - self.served_in(window) >= max(missing, by_chance)
+
+
+def longest_gap_ns(moments: Sequence[int]) -> int:
+    return max((later - earlier for earlier, later in pairwise(moments)), default=0)
+
+
+def _count_bursts_once(starts: Sequence[int], burst_ns: int) -> int:
+    count, next_ns = 0, 0
+    for start_ns in starts:
+        if start_ns >= next_ns:
+            count, next_ns = count + 1, start_ns + burst_ns
+    return count
