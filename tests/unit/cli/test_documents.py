@@ -16,6 +16,7 @@ NO_DATA = {
     "try": "writes its manifests to a file",
     "explain": "prints help, or a JSON Schema",
     "docs": "prints the manual",
+    "client": "writes files, or a check whose result is its exit code",
     "exercise": "a dialogue; `learn` lists the exercises",
     "down": "ends the world",
     "logs": "a program's own text",

@@ -40,7 +40,14 @@ def test_the_console_prints_text_literally(renderable: Any) -> None:
 
 def test_the_title_of_a_run_is_not_markup() -> None:
     view: Any = SimpleNamespace(
-        phase="Deploy", elapsed_ms=0, expected_ms=1, load=None, members=(), cut_edges=(), of_requests=False
+        phase="Deploy",
+        phases=(),
+        elapsed_ms=0,
+        expected_ms=1,
+        load=None,
+        members=(),
+        cut_edges=(),
+        of_requests=False,
     )
     assert SHOWN in on_terminal(LiveScreen(TYPED).render(view))
 
