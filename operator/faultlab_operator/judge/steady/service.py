@@ -185,7 +185,8 @@ class ServiceState(SteadyState):
         return StillFailing(self.requests, self.timeline)
 
     def _still_failing_doubts(self) -> Iterator[Reason]:
-        if self._record.aborted or self._expects_lasting_damage:
+        # A scenario that asks nothing about the time after the faults may end before a sound service is back.
+        if self._record.aborted or self._expects_lasting_damage or not self.users.judges_after:
             return
         bounds = [entry for entry in self._record.scenario_spec.expect if check_of(entry) == RECOVERED]
         if bounds:

@@ -118,7 +118,7 @@ def test_an_audit_without_a_result_in_one_worker_rules_out_a_pass_but_no_fail(
         (between(HEALED + S, 2 * ENDS, UNAVAILABLE, "GET /cart"), "Inconclusive", "Inconclusive"),
         (hangs(HEALED + S, 2 * ENDS), "Inconclusive", "Inconclusive"),
         (between(HEALED + S, ENDS - 3 * S, UNAVAILABLE), "Fail", "Pass"),
-        (between(HEALED + S, 2 * ENDS, NOT_FOUND), "Fail", "Inconclusive"),
+        (between(HEALED + S, 2 * ENDS, NOT_FOUND), "Fail", "Pass"),
     ],
     ids=["down", "one endpoint down", "hangs", "just recovered", "has lost what users ask for"],
 )
@@ -128,7 +128,7 @@ def test_an_audit_counts_only_once_the_service_has_recovered(
     assert judged(audited(PASSED, service=service), tmp_path).verdict == of_passed
     verdict = judged(audited(FAILED, service=service), tmp_path)
     assert verdict.verdict == of_failed
-    assert TWICE in verdict.reasons[0 if of_failed == "Fail" else -1]
+    assert TWICE in verdict.reasons[0]
 
 
 @pytest.mark.parametrize("has_waited", [False, True])

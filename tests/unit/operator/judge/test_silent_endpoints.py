@@ -128,7 +128,7 @@ def test_messages_that_each_have_their_own_name_are_missed_too(tmp_path: Path, k
 def test_a_client_that_gives_up_after_some_failures_is_missed(tmp_path: Path) -> None:
     made = pushed(sound(ERRORS), (0, BEGINS))
     add(made, NEWS, 0, range(BEGINS, 24 * S, S), Answer(MS, "fail", None, "connection: refused"))
-    assert judged(made, tmp_path).doubts == ("endpointSilent", "endpointStillFailing")
+    assert judged(made, tmp_path).doubts == ("endpointSilent",)
 
 
 @pytest.mark.parametrize("requests", [1, 4])

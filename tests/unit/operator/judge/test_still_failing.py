@@ -26,6 +26,7 @@ from tests.unit.operator.judge.test_load_keeps_asking import two_faults
 pytestmark = pytest.mark.slow
 RECOVERED = "{check: recovered, atMost: 6s}"
 ERRORS = '{check: errorRate, during: fault, atMost: "0.5"}'
+AFTER = '{check: errorRate, during: after, atMost: "0.5"}'
 TRACK = "POST /track"
 BROKEN = Answer(MS, "fail", 500, "status: 500")
 _processes = count(100_000)
@@ -74,8 +75,7 @@ def test_a_failure_beyond_the_bound_is_a_fail_that_is_not_called_normal(tmp_path
     [
         pytest.param(lambda: ask(tracked(), [24], BROKEN), id="one failure"),
         pytest.param(lambda: ask(ask(tracked(), [21]), [24], BROKEN), id="a relapse"),
-        pytest.param(lambda: ask(tracked(ERRORS), [23, 25], BROKEN), id="without recovered"),
-        pytest.param(lambda: service_run(between(HEALED, ENDS, REFUSED), ERRORS), id="all are down"),
+        pytest.param(lambda: ask(tracked(AFTER), [23, 25], BROKEN), id="with a bound on after"),
         pytest.param(lambda: ask(tracked(), [21, 21.8, 22.6, 23.4], BROKEN), id="retries that give up"),
         pytest.param(lambda: ask(tracked(service=noisy), [23, 25, 27, 29], BROKEN), id="among usual errors"),
         pytest.param(lambda: ask(tracked(), [23, 24, 25], BROKEN, "GET /new"), id="not asked for before"),
@@ -100,7 +100,8 @@ def test_there_is_no_pass_without_a_later_success(made, tmp_path: Path) -> None:
             lambda: ask(tracked(service=between(BEGINS, 25 * S, UNAVAILABLE)), [24.5], BROKEN),
             id="while the others failed too",
         ),
-        pytest.param(lambda: ask(tracked(ERRORS), [24], BROKEN), id="once, without recovered"),
+        pytest.param(lambda: ask(tracked(AFTER), [24], BROKEN), id="once, without recovered"),
+        pytest.param(lambda: service_run(between(HEALED, ENDS, REFUSED), ERRORS), id="no recovery expected"),
         pytest.param(lambda: ask(ask(tracked(), [2, 4]), [3, 23, 25], BROKEN), id="it fails now and then"),
         pytest.param(lambda: ask(tracked(service=noisy), [24], BROKEN), id="all fail now and then"),
         pytest.param(lambda: ask(tracked(failures=["5.."]), [23, 25], REFUSED), id="not listed"),
@@ -116,7 +117,7 @@ def test_a_sound_run_is_not_doubted(made, tmp_path: Path) -> None:
     assert verdict.verdict == "Pass", verdict.reasons
 
 
-@pytest.mark.parametrize(("expect", "verdict"), [(RECOVERED, "Inconclusive"), (ERRORS, "Pass")])
+@pytest.mark.parametrize(("expect", "verdict"), [(RECOVERED, "Inconclusive"), (AFTER, "Pass")])
 def test_only_recovered_needs_a_success_before_the_next_fault(expect, verdict, tmp_path: Path) -> None:
     made = two_faults(tracked(expect), 11 * S, 19 * S)
     assert judged(ask(ask(made, [13.5, 14.5], BROKEN), [25]), tmp_path).verdict == verdict
