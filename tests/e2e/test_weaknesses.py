@@ -21,7 +21,13 @@ IN_CI = {
     "hang-on-one-route": [pytest.mark.extended],
     "no-persistence": [pytest.mark.kind],
 }
-SUBJECTS = pytest.mark.parametrize("weak", [True, False], ids=["weak", "twin"])
+WEAK_ONE_IN_CI = {
+    "backend-that-no-request-needs": [pytest.mark.extended],
+    "charged-twice": [pytest.mark.extended],
+    "readiness-needs-a-backend": [pytest.mark.kind],
+}
+"""Their twins are much like those above."""
+BOTH = {"weak": True, "twin": False}
 NEIGHBOUR = """
 import random, sys, time
 
@@ -70,12 +76,20 @@ def neighbour(name: str) -> Iterator[None]:
             hog.wait()
 
 
-@SUBJECTS
+def cases(rows: dict[str, Any], sides: dict[str, bool], prefix: str = "") -> list[Any]:
+    return [
+        pytest.param(name, weak, marks=marks, id=f"{prefix}{name}-{side}")
+        for name, marks in rows.items()
+        for side, weak in sides.items()
+    ]
+
+
 @pytest.mark.parametrize(
-    "name",
+    ("name", "weak"),
     [
-        *(pytest.param(name, marks=marks) for name, marks in IN_CI.items()),
-        *(pytest.param(name, marks=pytest.mark.soak, id=f"soak-{name}") for name in ROWS),
+        *cases(IN_CI, BOTH),
+        *cases(WEAK_ONE_IN_CI, {"weak": True}),
+        *cases(dict.fromkeys(ROWS, pytest.mark.soak), BOTH, "soak-"),
     ],
 )
 def test_a_weak_subject_fails_and_its_twin_passes(
@@ -88,7 +102,7 @@ def test_a_weak_subject_fails_and_its_twin_passes(
     assert_story_is_true(tmp_path / "out", verdict)
 
 
-@SUBJECTS
+@pytest.mark.parametrize("weak", BOTH.values(), ids=BOTH)
 @pytest.mark.soak
 @pytest.mark.embedded
 @pytest.mark.usefixtures("neighbour")
