@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { leadership } from "../node_modules/.tried/model/state.js";
-import { moment } from "../node_modules/.tried/model/words.js";
+import { counted, moment } from "../node_modules/.tried/model/words.js";
 
 test("a replay writes times as the run's sentences do", () => {
   assert.deepEqual([14_060, 700, 990].map((ms) => moment(ms, 1000, 1)), ["13.1 s", "-0.3 s", "0.0 s"]);
@@ -12,4 +12,8 @@ test("a system's document may word who leads", () => {
   assert.equal(leadership({ leader: "a", term: 2 }), "a leads in term 2");
   assert.equal(leadership({ leader: "a", term: 3, members: [{ name: "a", term: 2 }] }), "a leads in term 2");
   assert.equal(leadership({ leader: "a", drawing }), "a is the primary of view 0");
+});
+
+test("one of a thing is in the singular", () => {
+  assert.deepEqual([1, 1200].map((value) => counted(value, "client")), ["1 client", "1,200 clients"]);
 });

@@ -20,7 +20,7 @@ from faultlab.contract.run import CutEdge, LiveView, RunEvent
 from faultlab.contract.wording import weighed
 from faultlab.masking import mask_text
 from faultlab_cli.terminal.escaping import escape_controls, single_line
-from faultlab_operator.common.formatting import milliseconds
+from faultlab_operator.common.formatting import counted, milliseconds
 
 PHASES = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check")
 HANGING_MS = 1000
@@ -211,7 +211,8 @@ def _load(load: LoadStatus | None, throughput: list[float]) -> RenderableType:
     line.append(f"  {window.fail:4d} fail/s", style="yellow" if window.fail else "dim")
     line.append(f"  {window.info:3d} unknown/s", style="red" if window.info else "dim")
     latency = Text(f"p50 {_ms(window.p50_ms)}   p99 {_ms(window.p99_ms)}", style="cyan")
-    totals = Text(f"{load.ok + load.fail + load.info} operations by {load.users} clients", style="dim")
+    operations = load.ok + load.fail + load.info
+    totals = Text(f"{operations} operations by {counted(load.users, 'client')}", style="dim")
     return Group(line, latency, Text(_sparkline(throughput), style="green"), totals)
 
 

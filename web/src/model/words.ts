@@ -4,6 +4,9 @@
 export const count = (value: number): string =>
   value.toLocaleString("en", { maximumFractionDigits: value < 10 ? 1 : 0 });
 
+/** `1 client`, `1,234 clients`. */
+export const counted = (value: number, noun: string): string => `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
+
 /** `850 ms`, `9.4 s`, `3:05`. */
 export function span(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)} ms`;

@@ -2,7 +2,7 @@
 
 import type { Move, Spread } from "../model/contract.ts";
 import { el } from "../ui/dom.ts";
-import { count } from "../model/words.ts";
+import { count, counted } from "../model/words.ts";
 import { emptyPlacement, notePlacement, ringPanel } from "./hash-ring.ts";
 import type { Placement } from "./hash-ring.ts";
 import type { Picture } from "./picture.ts";
@@ -12,7 +12,7 @@ const WORDS: Record<string, string> = { move: "moves to", split: "splits into", 
 function describeMove(move: Move): string {
   const target = move.source === move.target ? "" : ` ${move.target}`;
   const nodes = move.nodes?.length ? ` ${move.source === move.target ? "" : "on "}${move.nodes.join(", ")}` : "";
-  const copied = move.copied ? `, ${count(move.copied)} keys copied` : "";
+  const copied = move.copied ? `, ${counted(move.copied, "key")} copied` : "";
   return `${move.source} ${WORDS[move.what] ?? move.what}${target}${nodes}${copied}${move.reason ? ` (${move.reason})` : ""}`;
 }
 

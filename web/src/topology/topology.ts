@@ -5,7 +5,7 @@ import { strikes } from "../model/faults.ts";
 import { Lag } from "../model/lag.ts";
 import { between, plan, roomAt, rows, troubled, way } from "../model/ring.ts";
 import type { Box, Plan, Point } from "../model/ring.ts";
-import { count } from "../model/words.ts";
+import { count, counted } from "../model/words.ts";
 import { byWorkload } from "../model/workloads.ts";
 import { CLIENTS } from "../systems/picture.ts";
 import type { Picture, Scene } from "../systems/picture.ts";
@@ -84,7 +84,7 @@ export class Topology {
       const slice = state.slices.get(load.id);
       const fresh = slice && state.atMs - slice.atMs < 1500;
       if (!drawn) continue;
-      say(drawn.users, load.users ? `${count(load.users)} clients` : "clients");
+      say(drawn.users, load.users ? counted(load.users, "client") : "clients");
       say(drawn.rate, fresh ? `${count((slice.ok ?? 0) * 4)} ops/s` : "idle");
     }
     this.#drawEdges(scene);

@@ -4,7 +4,7 @@ import type { Fault, Key, Member } from "../model/contract.ts";
 import { strikes } from "../model/faults.ts";
 import { isLeader } from "../model/history.ts";
 import { edgesOf } from "../model/ring.ts";
-import { count } from "../model/words.ts";
+import { count, counted } from "../model/words.ts";
 import { byWorkload, isUp, pods } from "../model/workloads.ts";
 import type { Scene } from "../systems/picture.ts";
 import { el, say, set, show } from "../ui/dom.ts";
@@ -80,7 +80,7 @@ export class Workloads {
     say(this.#clients, loads.map(({ id, users }) => {
       const slice = state.slices.get(id);
       const rate = slice && state.atMs - slice.atMs < 1500 ? `${count((slice.ok ?? 0) * 4)} ops/s` : "idle";
-      return `${users ? `${count(users)} clients` : "Clients"}: ${rate}`;
+      return `${users ? counted(users, "client") : "Clients"}: ${rate}`;
     }).join(" · "));
   }
 
