@@ -51,8 +51,12 @@ class Changes:
             self._started, self._next_id = started, 1
             self._incarnation = rfc3339(started or now)
             description = "started again" if again else f"runs as {status.role}" if status.role else "runs"
+            at = started or now
+            if again and not at.microsecond:
+                # Kubernetes drops the fraction of a second, which would put a restart before its cause.
+                at += timedelta(seconds=1)
             timed_changes.append(
-                (_Change("Started", description, "news" if again else "detail"), min(started or now, now))
+                (_Change("Started", description, "news" if again else "detail"), min(at, now))
             )
             before = None
         timed_changes += [(change, now) for change in _between(before, status)]

@@ -86,7 +86,7 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
         store.silent, store.starts = set(), {"store-0": 3}
         await until(lambda: hub.settled(STORE) and len(seen) == 2)
     assert event_messages() == ["store-0 follows store-1", "store-0 started again"]
-    assert seen[0].wall_time == "2026-01-01T00:03:00.000000Z"
+    assert seen[0].wall_time == "2026-01-01T00:03:01.000000Z"  # The end of the second in which it started.
 
 
 @pytest.mark.slow
@@ -164,6 +164,19 @@ def test_what_differs_between_two_answers_is_reported(
     before: dict[str, Any], now: dict[str, Any], expected: list[tuple[str, str]]
 ) -> None:
     assert events_between(before, now) == expected
+
+
+@pytest.mark.parametrize(
+    ("started", "seen", "shown"), [("31", "31.8", "31.8"), ("31", "35", "32"), ("31.2", "35", "31.2")]
+)
+def test_a_restart_that_is_known_to_the_second_is_not_put_before_its_cause(
+    started: str, seen: str, shown: str
+) -> None:
+    changes, minute = Changes(), "2026-01-01T00:00:{}Z"
+    for second in ("01", started):
+        status = MemberStatus(system="s", member="a", started_at=minute.format(second))
+        [event] = changes.since(status, datetime.fromisoformat(minute.format(seen)), 0)
+    assert datetime.fromisoformat(event.wall_time) == datetime.fromisoformat(minute.format(shown))
 
 
 def test_a_late_subscriber_gets_a_members_state_but_not_its_past() -> None:
