@@ -157,12 +157,12 @@ class Expectation(Model):
         ),
         Rule(
             f"!has(self.atLeast) || {_IN_TIME} || self.atLeast.matches('{_NUMBER}')",
-            'write a number in quotes, such as "1.25"',
+            'atLeast is a number here, from 0 to 999999 and without a unit, such as "2" or "0.99"',
         ),
         Rule(
             f"!has(self.atMost) || {_IN_TIME} || !{_about(_NUMBERS + _OVER_PERIODS)} || "
             f"self.atMost.matches('{_NUMBER}')",
-            'atMost is a number here: write it in quotes, such as "1.25"',
+            'atMost is a number here, from 0 to 999999 and without a unit, such as "0" or "1.25"',
         ),
         Rule(
             f"!{_about(_FIGURES)} || (has(self.during) && (has(self.atLeast) || has(self.atMost)))",

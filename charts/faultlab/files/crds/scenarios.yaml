@@ -1716,12 +1716,14 @@ spec:
                       ''recovered''] : has(self.anomaly) && self.anomaly in [''notRecovered'']) || ((has(self.check)
                       ? self.check in [''p99''] : has(self.anomaly) && self.anomaly in [''p99TooHigh''])
                       && !has(self.relativeTo))) || self.atLeast.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')'
-                  - message: write a number in quotes, such as "1.25"
+                  - message: atLeast is a number here, from 0 to 999999 and without a unit, such as "2"
+                      or "0.99"
                     rule: '!has(self.atLeast) || ((has(self.check) ? self.check in [''failover'', ''unavailability'',
                       ''recovered''] : has(self.anomaly) && self.anomaly in [''notRecovered'']) || ((has(self.check)
                       ? self.check in [''p99''] : has(self.anomaly) && self.anomaly in [''p99TooHigh''])
                       && !has(self.relativeTo))) || self.atLeast.matches(''^[0-9]{1,6}([.][0-9]{1,6})?$'')'
-                  - message: 'atMost is a number here: write it in quotes, such as "1.25"'
+                  - message: atMost is a number here, from 0 to 999999 and without a unit, such as "0"
+                      or "1.25"
                     rule: '!has(self.atMost) || ((has(self.check) ? self.check in [''failover'', ''unavailability'',
                       ''recovered''] : has(self.anomaly) && self.anomaly in [''notRecovered'']) || ((has(self.check)
                       ? self.check in [''p99''] : has(self.anomaly) && self.anomaly in [''p99TooHigh''])

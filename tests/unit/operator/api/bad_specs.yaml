@@ -572,7 +572,15 @@
     spec:
       load: {system: {kind: ExistingSystem, name: shop}}
       expect: [{check: availability, during: fault, atLeast: 99%}]
-  says: [write a number in quotes]
+  says: [atLeast is a number here, without a unit]
+- name: a negative number of endpoints
+  resource:
+    kind: Scenario
+    metadata: {name: bad}
+    spec:
+      load: {system: {kind: ExistingSystem, name: shop}}
+      expect: [{check: readyEndpoints, atLeast: "-1"}]
+  says: [from 0 to 999999]
 - name: a recovery without a bound
   resource:
     kind: Scenario
