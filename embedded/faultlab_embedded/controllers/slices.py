@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from faultlab_embedded.controllers import pods
 from faultlab_embedded.controllers.runtime import Key, Source, own_key, owner_reference
 from faultlab_embedded.store.registry import Registry
 
@@ -20,8 +21,14 @@ class SliceReconciler:
         self._registry = registry
 
     def sources(self) -> list[Source]:
-        """Endpoints, and the slices themselves."""
-        return [Source("endpoints", own_key), Source(RESOURCE, self._own)]
+        """Endpoints, the slices themselves, and pods, whose readiness the Endpoints may not show."""
+        return [Source("endpoints", own_key), Source(RESOURCE, self._own), Source("pods", self._publishers)]
+
+    def _publishers(self, _event: str, pod: Object) -> Iterable[Key]:
+        namespace = pod["metadata"]["namespace"]
+        for service in self._registry.list("services", namespace):
+            if _publishes_unready(service):
+                yield (namespace, service["metadata"]["name"])
 
     def _own(self, event: str, piece: Object) -> Iterable[Key]:
         return own_key(event, piece) if SERVICE_LABEL in (piece["metadata"].get("labels") or {}) else []
@@ -33,6 +40,10 @@ class SliceReconciler:
             return
         endpoints = found.decode()
         entries = _entries(endpoints)
+        service = self._registry.find("services", namespace, name)
+        if service is not None and _publishes_unready(service.decode()):
+            for entry in entries:
+                entry["conditions"] |= self._state_of_pod(namespace, entry)
         wanted = {"endpoints": entries, "ports": _ports(endpoints)}
         family = "IPv6" if any(":" in entry["addresses"][0] for entry in entries) else "IPv4"
         old = self._registry.find(RESOURCE, namespace, name)
@@ -58,6 +69,18 @@ class SliceReconciler:
             )
         elif any(old.decode().get(key) != value for key, value in wanted.items()):
             self._registry.patch(RESOURCE, namespace, name, wanted)
+
+    def _state_of_pod(self, namespace: str, entry: Object) -> dict[str, bool]:
+        found = self._registry.find("pods", namespace, entry.get("targetRef", {}).get("name", ""))
+        if found is None:
+            return {"serving": False}
+        pod = found.decode()
+        return {"serving": pods.condition(pod, "Ready"), "terminating": pods.is_terminating(pod)}
+
+
+def _publishes_unready(service: Object) -> bool:
+    """Such a Service lists all its pods as ready. Only `serving` and `terminating` tell them apart."""
+    return bool(service["spec"].get("selector") and service["spec"].get("publishNotReadyAddresses"))
 
 
 def _entries(endpoints: Object) -> list[dict[str, Any]]:

@@ -13,7 +13,10 @@ class EndpointsChange(msgspec.Struct, frozen=True, rename="camel", omit_defaults
     ready: int | None
     """None while they could not be read."""
     draining: int = 0
-    """Terminating pods that still serve. kube-proxy falls back on them when none is ready."""
+    """Pods that are not ready, but may get connections.
+
+    kube-proxy falls back on terminating pods that still serve, and a Service may publish its unready pods.
+    """
     left: tuple[str, ...] = ()
     """The pods that were ready until now."""
     joined: tuple[str, ...] = ()

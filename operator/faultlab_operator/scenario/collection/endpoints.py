@@ -47,7 +47,7 @@ class EndpointsLog:
 
 
 def _endpoints_in(slices: Iterable[Mapping[str, Any]]) -> tuple[set[str], set[str]]:
-    """Returns the ready endpoints and the draining ones.
+    """Returns the ready endpoints and the others that may get connections.
 
     They go by their pods' names, because a pod is in a slice for each address family, and can be in two while
     it is moved between them.
@@ -57,9 +57,13 @@ def _endpoints_in(slices: Iterable[Mapping[str, Any]]) -> tuple[set[str], set[st
         for endpoint in piece.get("endpoints") or ():
             name = (endpoint.get("targetRef") or {}).get("name") or ",".join(endpoint.get("addresses") or ())
             conditions = endpoint.get("conditions") or {}
-            if conditions.get("ready") is not False:  # The API says to take an unknown state for ready.
+            is_listed = (
+                conditions.get("ready") is not False
+            )  # The API says to take an unknown state for ready.
+            # With `publishNotReadyAddresses` all are listed as ready, and only `serving` has the pod's state.
+            if is_listed and conditions.get("serving") is not False and not conditions.get("terminating"):
                 ready.add(name)
-            elif conditions.get("serving") and conditions.get("terminating"):
+            elif is_listed or (conditions.get("serving") and conditions.get("terminating")):
                 draining.add(name)
     return ready, draining - ready
 

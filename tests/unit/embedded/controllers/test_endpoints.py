@@ -62,6 +62,19 @@ async def test_unready_pod_moves_to_the_other_list_unless_published_early(
     await cluster.until(lambda: len(addresses(cluster)) == 3)
 
 
+async def test_the_slice_shows_which_of_the_pods_published_early_serve(cluster: Any, make_set: Any) -> None:
+    def states() -> list[tuple[bool, bool]]:
+        found = cluster.registry.find("endpointslices.discovery.k8s.io", "default", "web")
+        entries = (found.decode().get("endpoints") or []) if found else []
+        return sorted((each["conditions"]["ready"], each["conditions"]["serving"]) for each in entries)
+
+    make_service(cluster, publishNotReadyAddresses=True)
+    make_set(podManagementPolicy="Parallel")
+    await cluster.until(lambda: states() == [(True, True)] * 3)
+    cluster.set_phase(cluster.get("pods", "web-1"), "Running", ready=False)
+    await cluster.until(lambda: states() == [(True, False), (True, True), (True, True)])
+
+
 async def test_deleted_service_takes_its_endpoints_along(cluster: Any) -> None:
     make_service(cluster)
     await cluster.until(lambda: cluster.registry.find("endpoints", "default", "web"))

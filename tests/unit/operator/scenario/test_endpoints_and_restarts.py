@@ -27,6 +27,12 @@ def test_a_pod_counts_once_however_many_slices_list_it():
     )
 
 
+def test_a_pod_that_is_published_without_being_ready_takes_connections_and_is_not_ready():
+    log, serving = EndpointsLog("web"), {"ready": True, "serving": True}
+    log.add(S, [slice_of(a=serving, b=serving | {"serving": False}, c=serving | {"terminating": True})])
+    assert log.record().changes[0] == EndpointsChange(S, 1, 2, joined=("a",))
+
+
 def test_only_changes_are_kept_and_a_gap_between_readings_is_unknown():
     log = EndpointsLog("web")
     for second, pods in ((1, "ab"), (2, "ab"), (3, "bc"), (4, "bc"), (10, "bc"), (11, "bc")):
