@@ -10,6 +10,6 @@ def without_quotations(run: Run, sentence: str) -> str:
     for report in (line["value"] for line in run.history if line["f"] == "users"):
         for audit in report.get("audits", ()):
             sentence = re.sub(rf"{re.escape(audit['file'])}:{audit['line']}\b", "", sentence)
-            if audit["outcome"] == "failed":
+            if audit["outcome"] in ("failed", "swallowed", "abandoned", "alwaysTrue"):
                 sentence = sentence.replace(audit["message"].removesuffix("."), "")
     return sentence

@@ -15,8 +15,25 @@ DEFAULT_TIMEOUT_S: Final = 30.0
 GRACE_S: Final = 10.0
 """The listeners are cut off this much later, so that one which waits for all of its time can still assert."""
 
-Outcome = Literal["passed", "failed", "unanswered", "crashed", "unfinished"]
-"""`unanswered`: one of its calls met a server error or got no answer, so its assertions prove nothing."""
+Outcome = Literal[
+    "passed",
+    "failed",
+    "unanswered",
+    "crashed",
+    "unfinished",
+    "skipped",
+    "abandoned",
+    "swallowed",
+    "alwaysTrue",
+]
+"""Only the first two are a result.
+
+`unanswered`: one of its calls met a server error or got no answer, so its assertions prove nothing.
+`skipped`: it is a coroutine or a generator, which Locust does not run.
+`abandoned`: it returned while the function in `message` had yet to finish.
+`swallowed`: it caught the failure in `message`, and no retry made up for that.
+`alwaysTrue`: it asserted a tuple, at the place in `message`.
+"""
 
 
 class Audit(msgspec.Struct, frozen=True, rename="camel"):
@@ -37,6 +54,8 @@ class Audit(msgspec.Struct, frozen=True, rename="camel"):
     process: int | Literal["master"] | None = None
     """A worker's number. None if the load has only one process."""
     time_ms: float = 0.0
+    retried: bool = False
+    """Whether it passed only after an assertion had failed, and was tried again."""
 
 
 def timeout_in(variables: Mapping[str, str]) -> float:

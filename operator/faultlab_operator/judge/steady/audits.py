@@ -108,6 +108,8 @@ def _check(name: str, audits: Sequence[Audit], obstacle: str) -> CheckRecord:
     if undecided:
         return CheckRecord(name, "unknown", 0, time_ms, undecided, check=AUDIT.name)
     message = "no assertion failed when the load had ended"
+    if any(audit.retried for audit in audits):
+        message = "an assertion failed at first, and held when it was tried again"
     return CheckRecord(name, "pass", 0, time_ms, message, check=AUDIT.name, held=f"the {name} passed")
 
 
@@ -121,6 +123,14 @@ def _why_undecided(audit: Audit) -> str:
             return f"it crashed with {text}"
         case "unfinished":
             return "it did not finish in time"
+        case "skipped":
+            return "it never ran: Locust does not run an `async def` or a generator, so use a plain function"
+        case "abandoned":
+            return f"it returned before `{text}` had finished: join the greenlets and threads that it starts"
+        case "swallowed":
+            return f"it caught a failed assertion, and no retry made up for that: {text}"
+        case "alwaysTrue":
+            return f"it asserts a tuple, which is always true ({text}): remove the parentheses"
     return ""
 
 

@@ -85,6 +85,14 @@ def test_a_passed_audit_is_named(tmp_path: Path, is_anomaly: bool) -> None:
     assert "  audit charges: no assertion failed" in str(result)
 
 
+def test_an_audit_that_passed_on_a_retry_does_not_claim_that_nothing_failed(tmp_path: Path) -> None:
+    check = recounted(audited(replace(PASSED, retried=True)), tmp_path).checks[-1]
+    assert (check.result, check.message) == (
+        "pass",
+        "an assertion failed at first, and held when it was tried again",
+    )
+
+
 def test_an_expected_anomaly_does_not_excuse_a_failed_audit(tmp_path: Path) -> None:
     anomaly = ERRORS.replace("check: errorRate", "anomaly: errorRateTooHigh")
     verdict = recounted(audited(FAILED, service=OUTAGE, expect=anomaly), tmp_path)
@@ -98,6 +106,10 @@ def test_an_expected_anomaly_does_not_excuse_a_failed_audit(tmp_path: Path) -> N
         ("unanswered", "status: 503", "may still have been down (status: 503)"),
         ("crashed", "KeyError", "it crashed with KeyError"),
         ("unfinished", "", "it did not finish in time"),
+        ("skipped", "", "an `async def` or a generator, so use a plain function"),
+        ("abandoned", "later", "`later` had finished: join the greenlets and threads that it starts"),
+        ("swallowed", f"{TWICE} ({PLACE})", f"no retry made up for that: {TWICE} ({PLACE})"),
+        ("alwaysTrue", PLACE, f"always true ({PLACE}): remove the parentheses"),
     ],
 )
 def test_an_audit_without_a_result_in_one_worker_rules_out_a_pass_but_no_fail(

@@ -2,9 +2,10 @@
 
 import ast
 import traceback
+from collections import defaultdict
 from functools import cache
 from pathlib import Path
-from types import CodeType
+from types import CodeType, TracebackType
 from typing import Final
 
 from faultlab.load.service.errors import Source
@@ -14,14 +15,19 @@ HELPER_PREFIX: Final = "assert"
 
 
 @cache
-def assertions_in(file: str) -> dict[int, str]:
-    """Returns the code of each assertion, for each of its lines. Empty if the file cannot be parsed."""
+def nodes_of(file: str) -> tuple[ast.AST, ...]:
+    """All nodes of the file's syntax tree; none if it cannot be parsed."""
     try:
-        tree = ast.parse(Path(file).read_bytes())
+        return tuple(ast.walk(ast.parse(Path(file).read_bytes())))
     except (OSError, SyntaxError, ValueError, RecursionError):
-        return {}
+        return ()
+
+
+@cache
+def assertions_in(file: str) -> dict[int, str]:
+    """Returns the code of each assertion, for each of its lines."""
     found: dict[int, str] = {}
-    for node in ast.walk(tree):
+    for node in nodes_of(file):
         if isinstance(node, ast.If) and any(map(_always_fails, node.body)):
             # `if lost: raise AssertionError` passes without getting to its second line.
             found[node.test.lineno] = f"if {ast.unparse(node.test)}"
@@ -32,6 +38,30 @@ def assertions_in(file: str) -> dict[int, str]:
 
 
 @cache
+def assertion_at(file: str, line: int) -> int:
+    """Returns the first line of the assertion that has this line, or else the line itself."""
+    for node in nodes_of(file):  # An `if` comes before the statements in it.
+        if isinstance(node, ast.If) and any(
+            _always_fails(each) and _has_line(each, line) for each in node.body
+        ):
+            return node.test.lineno
+        if isinstance(node, ast.stmt) and _is_assertion(node) and _has_line(node, line):
+            return node.lineno
+    return line
+
+
+@cache
+def tuple_assertions(file: str) -> frozenset[int]:
+    """The lines of assertions like `assert (total == 3, "lost")`, which cannot fail."""
+    return frozenset(
+        line
+        for node in nodes_of(file)
+        if isinstance(node, ast.Assert) and isinstance(node.test, ast.Tuple) and node.test.elts
+        for line in range(node.lineno, (node.end_lineno or node.lineno) + 1)
+    )
+
+
+@cache
 def has_assertion(code: CodeType) -> bool:
     """Whether this function has an assertion of its own."""
     lines = assertions_in(code.co_filename)
@@ -39,24 +69,66 @@ def has_assertion(code: CodeType) -> bool:
 
 
 def has_any_assertion(source: Source) -> bool:
-    return any(assertions_in(str(file)) for file in (source.file, *source.root.rglob("*.py")))
+    return any(map(assertions_in, _files_of(source)))
 
 
-def failed_assertion(error: BaseException, source: Source) -> str | None:
+@cache
+def may_assert(code: CodeType, source: Source) -> bool:
+    """Whether this is a function of the user's that has an assertion, or names one that may assert."""
+    if not source.has(code.co_filename):
+        return False
+    if has_assertion(code) or not _asserting_names(source).isdisjoint((*code.co_names, *code.co_freevars)):
+        return True
+    return any(may_assert(inner, source) for inner in code.co_consts if isinstance(inner, CodeType))
+
+
+def failed_assertion(error: BaseException, source: Source, so_far: TracebackType | None = None) -> str | None:
     """Returns the code of the user's assertion that raised this error; None for any other error.
 
     An AssertionError from within a library is about that library, and says nothing about the service.
+    `so_far` is the traceback of an error that is still on its way up, and has none of its own yet.
     """
     if not isinstance(error, AssertionError):
         return None
     callee = None
-    for frame, line in reversed(list(traceback.walk_tb(error.__traceback__))):
+    for frame, line in reversed(list(traceback.walk_tb(so_far or error.__traceback__))):
         file = frame.f_code.co_filename
         if source.has(file):
             is_own = callee is None or callee.startswith(HELPER_PREFIX)
             return assertions_in(file).get(line, "an assertion") if is_own else None
         callee = frame.f_code.co_name
     return None
+
+
+def _files_of(source: Source) -> list[str]:
+    return [str(file) for file in (source.file, *source.root.rglob("*.py"))]
+
+
+@cache
+def _asserting_names(source: Source) -> frozenset[str]:
+    """The functions that have an assertion, and those that lead to them."""
+    callers: defaultdict[str, set[str]] = defaultdict(set)
+    found: set[str] = set()
+    for file in _files_of(source):
+        for function in nodes_of(file):
+            if not isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
+                continue
+            for node in ast.walk(function):
+                match node:
+                    case ast.Name(name) | ast.Attribute(attr=name):
+                        callers[name].add(function.name)
+                    case ast.stmt() if _is_assertion(node):
+                        found.add(function.name)
+    pending = list(found)
+    while pending:
+        new = callers[pending.pop()] - found
+        found |= new
+        pending += new
+    return frozenset(found)
+
+
+def _has_line(statement: ast.stmt, line: int) -> bool:
+    return statement.lineno <= line <= (statement.end_lineno or statement.lineno)
 
 
 def _is_assertion(statement: ast.stmt) -> bool:

@@ -6,13 +6,17 @@ import math
 import os
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
+from types import CodeType
 from typing import Any, Final, Literal
 
+import gevent
+
 from faultlab.contract.audits import TIMEOUT_VARIABLE, Audit, Outcome
-from faultlab.load.service.assertions import failed_assertion
-from faultlab.load.service.errors import LONGEST, locate, message_of
+from faultlab.load.service.assertions import failed_assertion, has_assertion, may_assert
+from faultlab.load.service.errors import LONGEST, Source, locate, message_of
 from faultlab.load.service.exceptions import NO_ERRORS
 from faultlab.load.service.listener_trace import ListenerTrace, place_of
 from faultlab.load.service.masking import SECRETS
@@ -22,6 +26,11 @@ log = logging.getLogger("faultlab.load")
 
 MOST_AUDITS: Final = 50
 """Of one process. Beyond these, only audits that did not pass are logged, up to as many again."""
+MOST_WRAPPERS: Final = 10
+START_S: Final = 0.001
+"""Any sleep lets the greenlets begin that were spawned before it."""
+_DEFERRED: Final = inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
+"""Calling such a function runs none of its code."""
 
 Listener = Callable[..., Any]
 
@@ -37,6 +46,8 @@ class _Call:
     """The message and the place of its first assertion that failed."""
     crash: str = ""
     """The type of its first other exception."""
+    is_skipped: bool = False
+    """Whether it asserts in a coroutine or a generator that never ran."""
 
 
 class Auditor:
@@ -53,7 +64,11 @@ class Auditor:
         os.environ[TIMEOUT_VARIABLE] = str(max(0, math.ceil(deadline - call.began)))
         call.trace.start()
         try:
-            listener(**arguments)
+            result = listener(**arguments)
+            if inspect.iscoroutine(result) and result.cr_code not in call.trace.called:
+                call.is_skipped = may_assert(result.cr_code, self._log.source)
+                result.close()
+            gevent.sleep(START_S)
         except NO_ERRORS:
             pass
         except SystemExit as wish:
@@ -70,13 +85,11 @@ class Auditor:
         call, source = self._call, self._log.source
         if call is None:
             return False
-        code = failed_assertion(error, source)
-        if code is None:
+        if failed_assertion(error, source) is None:
             call.crash = call.crash or type(error).__name__
             self._log.raised_at_end(error)
         elif call.failure is None:
-            message = message_of(error) or f"`{SECRETS.mask(code)[:LONGEST]}` failed"
-            call.failure = message, place_of(*locate(error, source))
+            call.failure = _describe(error, source)
         return True
 
     def cut_off(self) -> None:
@@ -88,19 +101,23 @@ class Auditor:
         if call is None:
             return
         call.trace.stop()
-        found = _outcome(call, is_finished=is_finished)
+        source = self._log.source
+        name, code = _definition(call.listener, source)
+        if code is not None and code.co_flags & _DEFERRED and code not in call.trace.called:
+            call.is_skipped |= may_assert(code, source)
+        if call.failure is None and (unread := call.trace.loose_ends.unread()):
+            call.failure = _describe(unread, source)
+        found = _outcome(call, source, is_finished=is_finished)
         if found is None:
             return
         outcome, message = found
         if len(self._log.audits) >= (MOST_AUDITS if outcome == "passed" else 2 * MOST_AUDITS):
             return
-        name, file, line = _definition(call.listener)
+        file, line = (code.co_filename, code.co_firstlineno) if code else ("", 0)
         self._log.audits.append(
             Audit(
                 name=SECRETS.mask(name),
-                file=os.path.relpath(file, self._log.source.file.parent)
-                if self._log.source.has(file)
-                else "",
+                file=os.path.relpath(file, source.file.parent) if source.has(file) else "",
                 line=line,
                 outcome=outcome,
                 message=message,
@@ -108,14 +125,25 @@ class Auditor:
                 reached=call.trace.reached,
                 process=self.process,
                 time_ms=(time.monotonic() - call.began) * 1000,
+                retried=outcome == "passed" and call.trace.loose_ends.has_failures,
             )
         )
 
 
-def _outcome(call: _Call, *, is_finished: bool) -> tuple[Outcome, str] | None:
+def _describe(error: BaseException, source: Source) -> tuple[str, str]:
+    """The message and the place of a failed assertion."""
+    code = failed_assertion(error, source) or "an assertion"
+    message = message_of(error) or f"`{SECRETS.mask(code)[:LONGEST]}` failed"
+    return message, place_of(*locate(error, source))
+
+
+def _outcome(call: _Call, source: Source, *, is_finished: bool) -> tuple[Outcome, str] | None:
     """Returns None for a listener that is no audit, such as one that only prints or cleans up."""
     trace = call.trace
-    if call.failure is None and not trace.has_assertion:
+    running = trace.loose_ends.still_running() if is_finished else ""
+    if call.failure is None and call.is_skipped:
+        return "skipped", ""
+    if call.failure is None and not (trace.has_assertion or running):
         return None
     if trace.unanswered:
         return "unanswered", trace.unanswered
@@ -125,16 +153,44 @@ def _outcome(call: _Call, *, is_finished: bool) -> tuple[Outcome, str] | None:
         return "failed", call.failure[0]
     if not is_finished:
         return "unfinished", ""
+    if running:
+        return "abandoned", SECRETS.mask(running)
+    if swallowed := trace.loose_ends.swallowed():
+        message, place = _describe(swallowed, source)
+        return "swallowed", f"{message} ({place})"
+    if trace.always_true:
+        return "alwaysTrue", trace.always_true
     # One that waits for a queue may return before its assertion. One that also asked nothing was skipped.
     return ("passed", "") if trace.reached or trace.got_response else None
 
 
-def _definition(listener: Listener) -> tuple[str, str, int]:
-    """The name, file and line of a function, a method or a callable object."""
-    while isinstance(listener, partial):
-        listener = listener.func
-    function: Any = inspect.unwrap(listener)
-    if not hasattr(function, "__code__"):
-        code = getattr(type(function).__call__, "__code__", None)
-        return type(function).__name__, code.co_filename if code else "", code.co_firstlineno if code else 0
-    return function.__name__, function.__code__.co_filename, function.__code__.co_firstlineno
+def _definition(listener: Listener, source: Source) -> tuple[str, CodeType | None]:
+    """The name and code of a function, a method or a callable object, without its decorators."""
+    function: Any = listener
+    for _ in range(MOST_WRAPPERS):
+        function = inspect.unwrap(function)
+        inner = function.func if isinstance(function, partial) else _decorated_by(function, source)
+        if inner is None:
+            break
+        function = inner
+    return getattr(function, "__name__", type(function).__name__), _code_of(function)
+
+
+def _decorated_by(wrapper: Any, source: Source) -> Listener | None:
+    """Without `functools.wraps`, a wrapper is known by having one function inside it that may assert."""
+    code = _code_of(wrapper)
+    if code is None or (has_assertion(code) and not code.co_flags & inspect.CO_VARARGS):
+        return None
+    values = [] if inspect.isroutine(wrapper) else list(getattr(wrapper, "__dict__", {}).values())
+    for cell in getattr(wrapper, "__closure__", None) or ():
+        with suppress(ValueError):  # The variable has no value yet.
+            values.append(cell.cell_contents)
+    functions = [each for each in values if inspect.isfunction(each) and each is not wrapper]
+    # What is inside may be the next wrapper.
+    inner = [each for each in functions if each.__closure__ or may_assert(each.__code__, source)]
+    return inner[0] if len(inner) == 1 else None
+
+
+def _code_of(function: Any) -> CodeType | None:
+    code = getattr(function, "__code__", None) or getattr(type(function).__call__, "__code__", None)
+    return code if isinstance(code, CodeType) else None

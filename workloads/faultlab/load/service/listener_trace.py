@@ -8,13 +8,17 @@ debugger does, and looks at what their calls into libraries return or raise.
 import inspect
 import os
 import sys
+import threading
 from collections.abc import Hashable
 from contextlib import suppress
-from types import FrameType, TracebackType
+from types import CodeType, FrameType, TracebackType
 from typing import Any, Final
 
-from faultlab.load.service.assertions import assertions_in, has_assertion
+from gevent import Greenlet
+
+from faultlab.load.service.assertions import assertions_in, has_assertion, tuple_assertions
 from faultlab.load.service.errors import Source
+from faultlab.load.service.loose_ends import LooseEnds
 from faultlab.load.service.outcomes import failure, is_unanswered
 
 TRY_AGAIN: Final = frozenset({408, 429})
@@ -31,16 +35,23 @@ class ListenerTrace:
         self.has_assertion = False
         """Whether a function that ran has an assertion, reached or not."""
         self.got_response = False
+        self.called: set[CodeType] = set()
+        """The user's functions that began to run."""
+        self.loose_ends = LooseEnds(source)
         self._source = source
         self._reached: set[tuple[str, int]] = set()
         self._unanswered: dict[Hashable, str] = {}
         """The error of each call that has not been repeated with success."""
 
     def start(self) -> None:
+        Greenlet.add_spawn_callback(self.loose_ends.spawned)
+        threading.settrace(self._on_call)  # For gevent's pool of real threads.
         sys.settrace(self._on_call)
 
     def stop(self) -> None:
         sys.settrace(None)
+        threading.settrace(None)
+        Greenlet.remove_spawn_callback(self.loose_ends.spawned)
 
     @property
     def unanswered(self) -> str:
@@ -54,12 +65,25 @@ class ListenerTrace:
         first = sorted(self._reached)[:MOST_PLACES]
         return tuple(place_of(os.path.relpath(file, folder), line) for file, line in first)
 
+    @property
+    def always_true(self) -> str:
+        """The place of an assertion that ran and cannot fail; empty if there is none."""
+        for file, line in sorted(self._reached):
+            if line in tuple_assertions(file):
+                return place_of(os.path.relpath(file, self._source.file.parent), line)
+        return ""
+
     def _on_call(self, frame: FrameType, _event: str, _argument: Any) -> Any:
         if self._is_own(frame):
             frame.f_trace_lines = has_assertion(frame.f_code)
             self.has_assertion |= frame.f_trace_lines
+            self.called.add(frame.f_code)
+            self.loose_ends.entered(frame)
             return self._in_own_code
         is_called_by_user = frame.f_back is not None and self._is_own(frame.f_back)
+        is_start = is_called_by_user and frame.f_code.co_name == "start"
+        if is_start and isinstance(thread := frame.f_locals.get("self"), threading.Timer):
+            self.loose_ends.timer_started(thread)
         # HTTP clients name their central method so. In `pool.map(session.get, urls)` a library calls it.
         if is_called_by_user or frame.f_code.co_name == "request":
             frame.f_trace_lines = False
@@ -70,8 +94,12 @@ class ListenerTrace:
         file = frame.f_code.co_filename
         if event == "line" and frame.f_lineno in assertions_in(file):
             self._reached.add((file, frame.f_lineno))
+            self.loose_ends.reached(frame)
+        elif event == "return":
+            self.loose_ends.left(frame)
         elif event == "exception":
             _, error, traceback = argument
+            self.loose_ends.raised(frame, error, traceback)
             self._raised(error, traceback)
         return self._in_own_code
 

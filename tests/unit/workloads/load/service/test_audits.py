@@ -165,6 +165,127 @@ EVERY_KIND = """
     def too_early(**_):
         assert not ORDERS, "users still run"
 """
+LOOSE_ENDS = """
+    import asyncio, threading
+    from concurrent.futures import ThreadPoolExecutor
+
+    def check(order):
+        assert order > 0, f"order {order} is lost"
+
+    def later():
+        gevent.sleep(600)
+        check(1)
+
+    def logged(function):
+        def wrapper(*arguments, **options):
+            return function(*arguments, **options)
+        return wrapper
+
+    @listener
+    def in_an_executor(**_):
+        with ThreadPoolExecutor(1) as pool:
+            pool.map(check, range(3))
+
+    @listener
+    def in_a_thread(**_):
+        thread = threading.Thread(target=check, args=(0,))
+        thread.start()
+        thread.join()
+
+    @listener
+    def in_a_real_thread(**_):
+        gevent.get_hub().threadpool.spawn(check, 0).wait()
+
+    @listener
+    def holds_in_an_executor(**_):
+        with ThreadPoolExecutor(2) as pool:
+            pool.map(check, (1, 2))
+
+    @listener
+    def retries(**_):
+        for attempt in range(3):
+            try:
+                if attempt < 2:
+                    raise AssertionError("not yet")
+                return
+            except AssertionError:
+                pass
+
+    @listener
+    def retries_an_executor(**_):
+        for orders in ((0, 0), (1, 1)):
+            try:
+                with ThreadPoolExecutor(2) as pool:
+                    return list(pool.map(check, orders))
+            except AssertionError:
+                pass
+
+    @listener
+    def gives_up_quietly(**_):
+        for _ in range(3):
+            try:
+                return check(0)
+            except AssertionError:
+                pass
+
+    @listener
+    def logs_each_order(**_):
+        for order in range(3):
+            try:
+                check(order)
+            except AssertionError as error:
+                print(error)
+
+    @listener
+    async def is_async(**_):
+        check(1)
+
+    @listener
+    def is_a_generator(**_):
+        yield check(1)
+
+    @listener
+    async def is_async_and_no_audit(**_):
+        print("done")
+
+    @listener
+    def runs_its_coroutine(**_):
+        asyncio.run(is_async())
+
+    @listener
+    def does_not_join(**_):
+        gevent.spawn(later)
+
+    @listener
+    def does_not_join_a_thread(**_):
+        threading.Thread(target=later, daemon=True).start()
+
+    @listener
+    def spawns_later(**_):
+        gevent.spawn_later(600, check, 1)
+
+    @listener
+    def sets_a_timer(**_):
+        timer = threading.Timer(600, check, (1,))
+        timer.daemon = True
+        timer.start()
+
+    @listener
+    def leaves_other_work_running(**_):
+        gevent.spawn(lambda: gevent.sleep(600))
+        gevent.spawn(later).kill()
+        check(1)
+
+    @listener
+    def asserts_a_tuple(**_):
+        assert (not ORDERS, "lost")
+
+    @listener
+    @logged
+    @logged
+    def is_decorated(**_):
+        check(1)
+"""
 WAITS = """
     from faultlab.load.service import ending
 
@@ -260,6 +381,35 @@ def test_only_a_failed_assertion_on_what_the_service_answered_is_a_failure(
     ]
     assert (report.exit_code, report.unfinished) == (0, False)
     assert "marker-token" not in (tmp_path / "load.log").read_text()
+
+
+@pytest.mark.slow
+def test_an_audit_does_not_pass_with_a_failure_or_a_check_left_over(
+    tmp_path: Path, unused_tcp_port: int
+) -> None:
+    audits = _run(tmp_path, unused_tcp_port, LOOSE_ENDS, {}).audits
+    lost = "order 0 is lost"
+    assert {audit.name: (audit.outcome, audit.message.split(" (")[0].split(",")[0]) for audit in audits} == {
+        "in_an_executor": ("failed", lost),
+        "in_a_thread": ("failed", lost),
+        "in_a_real_thread": ("failed", lost),
+        "holds_in_an_executor": ("passed", ""),
+        "retries": ("passed", ""),
+        "retries_an_executor": ("passed", ""),
+        "gives_up_quietly": ("swallowed", lost),
+        "logs_each_order": ("swallowed", lost),
+        "is_async": ("skipped", ""),
+        "is_a_generator": ("skipped", ""),
+        "runs_its_coroutine": ("passed", ""),
+        "does_not_join": ("abandoned", "later"),
+        "does_not_join_a_thread": ("abandoned", "later"),
+        "spawns_later": ("abandoned", "check"),
+        "sets_a_timer": ("abandoned", "check"),
+        "leaves_other_work_running": ("passed", ""),
+        "asserts_a_tuple": ("alwaysTrue", "locustfile.py"),
+        "is_decorated": ("passed", ""),
+    }
+    assert [audit.name for audit in audits if audit.retried] == ["retries", "retries_an_executor"]
 
 
 @pytest.mark.slow

@@ -1,0 +1,28 @@
+"""Tells a loop that retries from one that goes through items, by the code of a Locust file."""
+
+import ast
+from functools import cache
+
+from faultlab.load.service.assertions import nodes_of
+
+
+@cache
+def repeats_until_done(file: str, line: int) -> tuple[bool, ...]:
+    """For each loop around this line: whether it can end because an attempt has succeeded."""
+    found = []
+    for node in nodes_of(file):
+        if not isinstance(node, ast.While | ast.For | ast.ListComp | ast.SetComp | ast.DictComp):
+            continue
+        if node.lineno <= line <= (node.end_lineno or node.lineno):
+            found.append(isinstance(node, ast.While) or (isinstance(node, ast.For) and _ends_early(node)))
+    return tuple(found)
+
+
+def _ends_early(loop: ast.For) -> bool:
+    for node in ast.walk(loop):
+        if isinstance(node, ast.Break | ast.Return):
+            return True
+        # `for attempt in Retrying(): with attempt:`, as tenacity and stamina have it.
+        if isinstance(node, ast.withitem) and ast.unparse(node.context_expr) == ast.unparse(loop.target):
+            return True
+    return False
