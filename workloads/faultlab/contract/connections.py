@@ -13,7 +13,7 @@ CONNECTIONS: Final = "connections"
 PATIENCE_MS: Final = 10_000
 """How long the probe waits for an answer."""
 MOST_ENTRIES: Final = 100_000
-"""Of each list in a report; later ones are dropped. Even at worst, that takes five hours."""
+"""Of the attempts in a report; later ones are dropped. Even at worst, that takes five hours."""
 
 Outcome = Literal["opened", "refused", "unanswered", "unresolved"]
 """`unanswered`: until the probe gave up, or the load ended. `unresolved`: the name had no address."""
@@ -37,5 +37,3 @@ class Attempts(msgspec.Struct, array_like=True):
 
 class ConnectionsReport(msgspec.Struct, frozen=True, rename="camel"):
     attempts: tuple[Attempts, ...] = ()
-    load_connects: tuple[tuple[int, int], ...] = ()
-    """For each second: the time, and how many connections the rest of the pod had tried to open by then."""

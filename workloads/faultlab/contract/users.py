@@ -92,6 +92,12 @@ class UsersReport(msgspec.Struct, frozen=True, rename="camel"):
     """Whether the file has an assertion, and a listener for the end of the load."""
     waited_s: float = ENDING_LIMIT_S
     """How long the end of the load waited for the listener that is `unfinished`."""
+    old_connections: tuple[tuple[int, int], ...] | None = None
+    """The first and last moment of each time in which the requests do not show how a new user fares.
+
+    Requests then succeeded without opening a connection to the Service, or connections to it failed outside
+    any request. None if the load did not follow its connections.
+    """
 
 
 def describe_exception(kind: str, file: str, line: int | None, message: str) -> str:

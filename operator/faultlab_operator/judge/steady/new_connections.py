@@ -8,7 +8,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -26,6 +26,7 @@ from faultlab_operator.judge.steady.endpoints import Endpoints
 from faultlab_operator.judge.steady.periods import Timeline
 from faultlab_operator.judge.steady.requests import KINDS, recorded_timeouts
 from faultlab_operator.judge.steady.tally import Tally
+from faultlab_operator.judge.steady.users import report_in
 from faultlab_operator.judge.windows import history_ns
 from faultlab_operator.runs.record import RunRecord
 
@@ -33,8 +34,6 @@ NOTICE_NS: Final = 5 * NS_PER_S
 """How long Kubernetes may take to notice that a pod was killed."""
 PROXY_LAG_NS: Final = 2 * NS_PER_S
 """How long kube-proxy may go on sending connections to a pod that has left the Service."""
-ALL_NEW: Final = 0.8
-"""A load that opens this many connections for each request has no old ones to hide behind."""
 
 _PROBLEMS: Final = {
     "refused": ("refused", "connection"),
@@ -53,15 +52,13 @@ class Attempt(NamedTuple):
     """Whether the problem is held against the service."""
 
 
-_Timed = TypeVar("_Timed", Attempt, tuple[int, int])
-
-
 class NewConnections:
     """The probe's attempts and the Service's endpoints. Runs of earlier releases have neither."""
 
     def __init__(self, run: RecordedRun) -> None:
         self.endpoints = Endpoints(run.record)
         self._report = _report_in(run)
+        self._old_connections = report_in(run).old_connections
         self._spec = run.record.scenario_spec
         self._kinds = self._spec.failures or KINDS
         self._timeout_ms = recorded_timeouts(self._spec).request_ms
@@ -85,10 +82,8 @@ class NewConnections:
         Like a bound on requests, it holds for the whole period and for each fault by itself.
         """
         whole = tally.period.windows
-        if self._load_was_new(tally):
-            return ""
         for windows in (whole, *([window] for window in whole)):
-            if self.failed_share(windows) > tolerated:
+            if self.failed_share(windows) > tolerated and not self._load_was_new(tally, windows):
                 return self._describe(windows)
         return ""
 
@@ -121,14 +116,18 @@ class NewConnections:
             return False
         return self.endpoints.fewest([Window(time_ns, time_ns + NS_PER_MS)]) != 0
 
-    def _load_was_new(self, tally: Tally) -> bool:
-        """Whether the load's requests came on new connections, so that they already show how those fare."""
-        connects = length_ns = 0
-        for window in tally.period.windows:
-            if readings := _during(window, self._report.load_connects):
-                length_ns += readings[-1][0] - readings[0][0]
-                connects += readings[-1][1] - readings[0][1]
-        return length_ns > 0 and connects / length_ns >= ALL_NEW * tally.total / tally.period.length_ns
+    def _load_was_new(self, tally: Tally, windows: Sequence[Window]) -> bool:
+        """Whether each request opened a connection to the Service, so that they show how new users fare."""
+        if self._old_connections is None:
+            return False
+        for window in windows:
+            if any(
+                first < window.end_ns and last >= window.start_ns for first, last in self._old_connections
+            ):
+                return False
+            if not any(map(window.holds, tally.traffic.successes)):
+                return False
+        return True
 
     def _describe(self, windows: Sequence[Window]) -> str:
         clauses, attempts = [], self.within(windows)
@@ -156,12 +155,12 @@ def connection_tables(figures: Sequence[ConnectionFigures], *, has_faults: bool)
     return (TableRecord("New connections by period", heads, rows),) if rows else ()
 
 
-def _during(window: Window, timed: Sequence[_Timed]) -> Sequence[_Timed]:
-    """`timed` are in order, and begin with their time."""
+def _during(window: Window, attempts: Sequence[Attempt]) -> Sequence[Attempt]:
+    """`attempts` are in order."""
     first, last = (
-        bisect_left(timed, ns, key=lambda each: each[0]) for ns in (window.start_ns, window.end_ns)
+        bisect_left(attempts, ns, key=lambda each: each.time_ns) for ns in (window.start_ns, window.end_ns)
     )
-    return timed[first:last]
+    return attempts[first:last]
 
 
 def _leaving(record: RunRecord, endpoints: Endpoints) -> Iterator[Window]:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from faultlab.contract.connections import CONNECTIONS, Attempts, ConnectionsReport, Outcome
 from faultlab.contract.replacement import RemovedPod, Replacement
+from faultlab.contract.users import USERS, UsersReport
 from faultlab.history.events import Event
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.runs.pod_records import EndpointsChange, EndpointsRecord, Restart, RestartsRecord
@@ -38,13 +39,15 @@ def failing(
     return probe
 
 
-def run_of(expect: str, probe: Probe | None = None, *, load_connects_per_s: int = 0, **spec) -> Sample:
-    """A run in which none of the load's own requests failed."""
+def run_of(expect: str, probe: Probe | None = None, *, old_s: list | None = None, **spec) -> Sample:
+    """A run in which none of the load's own requests failed. `old_s` are the times of old connections."""
     run = service_run(spec.pop("service", lambda *_: OK), expect, **spec)
+    if old_s is not None:
+        users = UsersReport(old_connections=tuple((first * S, last * S) for first, last in old_s))
+        run.history.append(Event("nemesis", "info", USERS, None, msgspec.to_builtins(users), ENDS + S))
     if probe is not None:
         attempts = tuple(Attempts(ns, ns, 1, *probe(ns)) for ns in range(0, ENDS, 200 * MS))
-        connects = tuple((second * S, second * load_connects_per_s) for second in range(ENDS // S))
-        report = msgspec.to_builtins(ConnectionsReport(attempts, connects))
+        report = msgspec.to_builtins(ConnectionsReport(attempts))
         run.history.append(Event("nemesis", "info", CONNECTIONS, None, report, ENDS + S))
     return run
 
@@ -101,8 +104,9 @@ def test_an_outage_behind_old_connections_is_named_with_its_length_and_its_remed
         (FEW_ERRORS, failing(12, 20, "opened", 1000), {}, PASSED),
         (FEW_ERRORS, failing(12, 20, "unanswered", 500), {}, PASSED),
         (FEW_ERRORS, failing(12, 20), {"failures": ["status", "timeout"]}, PASSED),
-        (FEW_ERRORS, failing(12, 20), {"load_connects_per_s": 25}, PASSED),
-        (FEW_ERRORS, failing(12, 20), {"load_connects_per_s": 5}, DOUBTED),
+        (FEW_ERRORS, failing(12, 20), {"old_s": []}, PASSED),
+        (FEW_ERRORS, failing(12, 20), {"old_s": [(0, 1), (25, 26)]}, PASSED),
+        (FEW_ERRORS, failing(12, 20), {"old_s": [(15, 15)]}, DOUBTED),
         (FEW_ERRORS, failing(12, 20), {"service": between(BEGINS, HEALED, REFUSED)}, ("Fail", ())),
     ],
 )  # fmt: skip

@@ -75,14 +75,12 @@ class ConnectionProbe:
 
 def summary(lines: Iterable[str], start_ns: int) -> ConnectionsReport:
     """Turns the probe's output into a report. `start_ns` is the history's 0 on the monotonic clock."""
-    attempts, load_connects = list[Attempts](), list[tuple[int, int]]()
+    attempts: list[Attempts] = []
     # The probe may be in the middle of the last line. It prints an attempt when that ends.
     rows = (line.split() for line in lines if line.endswith("\n"))
     for time_ns, what, number in sorted((int(at) - start_ns, what, int(number)) for at, what, number in rows):
         last = attempts[-1] if attempts else None
-        if what == probe_process.LOAD_CONNECTS:
-            load_connects.append((time_ns, number))
-        elif (
+        if (
             last is not None
             and (last.outcome, last.waited_ms) == (what, number)
             and time_ns - last.last_ns <= LONGEST_GAP_NS
@@ -90,4 +88,4 @@ def summary(lines: Iterable[str], start_ns: int) -> ConnectionsReport:
             last.last_ns, last.count = time_ns, last.count + 1
         else:
             attempts.append(Attempts(time_ns, time_ns, 1, cast(Outcome, what), number))
-    return ConnectionsReport(tuple(attempts[:MOST_ENTRIES]), tuple(load_connects[:MOST_ENTRIES]))
+    return ConnectionsReport(tuple(attempts[:MOST_ENTRIES]))

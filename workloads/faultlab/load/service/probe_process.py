@@ -1,7 +1,7 @@
 """The connection probe: `python -m ... HOST PORT` connects five times a second, until its input closes.
 
 It sends nothing, and closes each connection at once. For each attempt it prints the monotonic time in ns, an
-`Outcome`, and the milliseconds that it waited. Once a second it prints the time, `LOAD_CONNECTS` and a count.
+`Outcome`, and the milliseconds that it waited.
 
 It is a process of its own, so that a Locust file which blocks gevent cannot hold it up. Every outcome is the
 kernel's: a probe that gets no CPU makes fewer attempts, and none of them fails for that reason.
@@ -18,7 +18,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
-from pathlib import Path
 from typing import Any, Final
 
 from faultlab.contract.connections import PATIENCE_MS, Outcome
@@ -30,8 +29,6 @@ a connection from the same port to the same pod again, even to one that is gone.
 STEP_MS: Final = 250
 """The resolution of the time that an attempt has waited."""
 MOST_AT_ONCE: Final = 64
-LOAD_CONNECTS: Final = "connects"
-TCP_COUNTERS: Final = Path("/proc/net/snmp")
 
 _PORT_IS_BUSY: Final = (errno.EADDRINUSE, errno.EADDRNOTAVAIL)
 _OWN_TROUBLE: Final = (*_PORT_IS_BUSY, errno.ENOBUFS, errno.ENOMEM, errno.EAGAIN)
@@ -55,10 +52,7 @@ class Probe:
 
     def __init__(self, resolve: Callable[[], Sequence[Address]], ports: Sequence[int] = PROBE_PORTS) -> None:
         self.stopping = threading.Event()
-        self.connects = 0
-        """How many connections it has tried to open."""
-        self.lock = threading.Lock()
-        """Keeps `connects` in step with the kernel's own count."""
+        self._lock = threading.Lock()
         self._resolve = resolve
         self._ports = itertools.cycle(ports)
 
@@ -72,8 +66,7 @@ class Probe:
             return began_ns, "unresolved", 0
         # A slow lookup is not the service's doing.
         began_ns = time.monotonic_ns()
-        with self.lock:
-            port = next(self._ports)
+        port = self._next_port()
         with ExitStack() as sockets:
             # A headless Service is open if any address is. One is usually enough to show that.
             pending = list(self._connect(addresses[:1], port, sockets))
@@ -91,6 +84,10 @@ class Probe:
                 others = ()
         return began_ns, "refused", waited_ms
 
+    def _next_port(self) -> int:
+        with self._lock:
+            return next(self._ports)
+
     def _connect(
         self, addresses: Sequence[Address], port: int, sockets: ExitStack
     ) -> Iterator[socket.socket]:
@@ -98,12 +95,10 @@ class Probe:
         for family, address in addresses:
             for _ in range(_PORTS_TO_TRY):
                 connection = sockets.enter_context(socket.socket(family))
-                with self.lock:
-                    error = _begin(connection, port, address)
-                    self.connects += error in (0, errno.EINPROGRESS)
-                    if error not in _PORT_IS_BUSY:
-                        break
-                    port = next(self._ports)
+                error = _begin(connection, port, address)
+                if error not in _PORT_IS_BUSY:
+                    break
+                port = self._next_port()
             if error in _OWN_TROUBLE:
                 raise OSError(error, os.strerror(error))
             if error in (0, errno.EINPROGRESS):
@@ -141,25 +136,16 @@ def _print_attempt(probe: Probe) -> None:
         _print(*probe.attempt())
 
 
-def _print_load_connects(probe: Probe) -> None:
-    with probe.lock, suppress(OSError, ValueError):
-        lines = TCP_COUNTERS.read_text().splitlines()
-        names, values = (line.split() for line in lines if line.startswith("Tcp:"))
-        _print(time.monotonic_ns(), LOAD_CONNECTS, int(values[names.index("ActiveOpens")]) - probe.connects)
-
-
 def main(host: str, port: int) -> None:
     # A headless Service whose pods are all silent takes a socket for each pod and attempt.
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     probe, threads = Probe(lambda: addresses_of(host, port)), list[threading.Thread]()
-    for turn in itertools.count():
+    while True:
         threads = [each for each in threads if each.is_alive()]
         if len(threads) < MOST_AT_ONCE:
             threads.append(threading.Thread(target=_print_attempt, args=(probe,), daemon=True))
             threads[-1].start()
-        if turn % PROBES_PER_S == 0:
-            _print_load_connects(probe)
         if select.select([sys.stdin], [], [], INTERVAL_S)[0]:
             break
     probe.stopping.set()

@@ -33,6 +33,7 @@ class UserLog:
         """Set if the end of the load gave up waiting for a listener."""
         self.misses: Callable[[], tuple[Miss, ...]] = tuple
         """Returns the files that the locustfile has missed so far."""
+        self.old_connections: Callable[[], tuple[tuple[int, int], ...] | None] = lambda: None
         self._exit_code = 0
         self._last_at_end: BaseException | None = None
         self._failed_at_end: dict[str, FailedAtEnd] = {}
@@ -111,6 +112,7 @@ class UserLog:
             audits=tuple(self.audits),
             may_audit=self.may_audit(),
             waited_s=self.cut_off_after_s or ENDING_LIMIT_S,
+            old_connections=self.old_connections(),
         )
 
 
@@ -144,6 +146,7 @@ def merge_reports(reports: Sequence[UsersReport]) -> UsersReport:
                 first_dismissed_ns=min(dismissals, default=None),
             )
     exceptions.sort(key=lambda each: each.first_ns)
+    followed = [report.old_connections for report in reports if report.old_connections is not None]
     return UsersReport(
         tuple(classes.values()),
         tuple(exceptions),
@@ -156,4 +159,5 @@ def merge_reports(reports: Sequence[UsersReport]) -> UsersReport:
         audits=tuple(audit for report in reports for audit in report.audits),
         may_audit=any(report.may_audit for report in reports),
         waited_s=next((report.waited_s for report in reports if report.unfinished), ENDING_LIMIT_S),
+        old_connections=tuple(span for spans in followed for span in spans) if followed else None,
     )

@@ -17,6 +17,7 @@ from faultlab.load.service.error_kinds import status_in
 from faultlab.load.service.errors import explain
 from faultlab.load.service.exceptions import NO_ERRORS
 from faultlab.load.service.long_requests import LongRequests
+from faultlab.load.service.old_connections import REPORT_LAG_NS, OldConnections
 from faultlab.load.service.outcomes import failure, is_unanswered, rejection
 from faultlab.load.service.recorder import Ended, Lane, RequestRecorder
 from faultlab.load.service.settings import STOP_TIMEOUT_S
@@ -118,6 +119,10 @@ class ServiceWorker(BaseWorker):
         self._has_requested = False
         self.reporting: dict[Any, Request] = {}
         """The request that the next event of a greenlet is about."""
+        self._connections = OldConnections(config.members[0].host, config.members[0].client_port)
+        if config.held_back:  # Only a scenario's load is judged.
+            self._connections.install()
+            log.old_connections = lambda: self._connections.spans(start_ns)
         gevent.spawn(self._watch)
 
     def user_started(self, greenlet: Any, user_class: str) -> None:
@@ -163,10 +168,10 @@ class ServiceWorker(BaseWorker):
         if request is None:
             user, end_ns = self.user_of(greenlet), _now()
             begin_ns = max(end_ns - max(int((response_time or 0) * 1e6), 1), self._start_ns)
-            request = Request("", "", user, begin_ns)
+            request, earliest_ns = Request("", "", user, begin_ns), begin_ns - REPORT_LAG_NS
         elif request in self._open:
             self._open.remove(request)
-            end_ns = request.answered_ns or _now()
+            earliest_ns, end_ns = request.begin_ns, request.answered_ns or _now()
         else:
             return
         status = getattr(response, "status_code", None)
@@ -185,6 +190,7 @@ class ServiceWorker(BaseWorker):
             status = status_in(exception)
         request.method, request.name = request_type, name
         self._has_requested = True
+        self._connections.requested(greenlet, earliest_ns, end_ns, succeeded=outcome == "ok")
         self._record(request, end_ns, outcome, status, member, error)
 
     def unreported(self, request: Request, error: BaseException | None) -> None:

@@ -83,7 +83,6 @@ def test_a_service_is_open_if_any_of_its_addresses_is(monkeypatch, servers, outc
 def test_attempts_that_fared_alike_are_joined_in_the_order_in_which_they_began():
     lines = [
         f"{1000 * MS} opened 0\n",
-        f"{1000 * MS} connects 7\n",
         f"{1200 * MS} opened 0\n",
         f"{1600 * MS} opened 0\n",
         f"{1400 * MS} unanswered 10000\n",
@@ -91,7 +90,6 @@ def test_attempts_that_fared_alike_are_joined_in_the_order_in_which_they_began()
         f"{5200 * MS} ope",
     ]
     report = summary(lines, 1000 * MS)
-    assert report.load_connects == ((0, 7),)
     assert report.attempts == (
         Attempts(0, 200 * MS, 2, "opened", 0),
         Attempts(400 * MS, 400 * MS, 1, "unanswered", 10_000),

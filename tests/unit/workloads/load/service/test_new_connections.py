@@ -1,5 +1,11 @@
 """The real load process makes new connections: those of its probe, and those of users who reconnect."""
 
+import socket
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from http.server import HTTPServer, SimpleHTTPRequestHandler
 from pathlib import Path
 
 import msgspec
@@ -12,6 +18,7 @@ from faultlab.load.service.reconnecting import Lifetimes
 
 from tests.unit.workloads.load.program import fetch, running, wait_until
 from tests.unit.workloads.load.service.fake_service import Service, serving
+from tests.unit.workloads.load.service.test_audits import _report
 from tests.unit.workloads.load.service.test_own_locustfile import _at_least, _config, _requests
 
 VISITOR = """
@@ -44,12 +51,48 @@ BLOCKS = """
                 get_original("time", "sleep")(0.01)
 """
 
+CONNECTS = """
+    import socket
+    from contextlib import suppress
+
+    import requests
+    from locust import FastHttpUser, HttpUser, constant, events, task
+    from locust.clients import HttpSession
+
+    class Visitor({base}):
+        wait_time = constant(0.01)
+
+        @task
+        def look(self):
+            {task}
+
+    def anew(user, url):
+        HttpSession(url, events.request, user).get(url)
+
+    def refused():
+        with suppress(OSError):
+            socket.create_connection(("127.0.0.3", {port}))
+"""
+
 
 def source_ports(service: Service) -> list[int]:
     """Grows with each connection that the service accepts."""
     ports: list[int] = []
     service.verify_request = lambda _, address: ports.append(address[1]) or True
     return ports
+
+
+@contextmanager
+def neighbours(port: int, directory: Path) -> Iterator[None]:
+    """On the Service's port, 127.0.0.2 answers and 127.0.0.3 refuses."""
+    handler = partial(SimpleHTTPRequestHandler, directory=str(directory))
+    with HTTPServer(("127.0.0.2", port), handler) as other, socket.socket() as closed:
+        closed.bind(("127.0.0.3", port))
+        threading.Thread(target=other.serve_forever, args=(0.02,), daemon=True).start()
+        try:
+            yield
+        finally:
+            other.shutdown()
 
 
 def reports_of(base: str) -> list[ConnectionsReport]:
@@ -77,7 +120,6 @@ def test_the_probe_goes_on_while_the_load_is_blocked_and_makes_no_request(tmp_pa
     assert set(requests) == {"GET /"}
     assert {each.outcome for each in report.attempts} == {"opened"}
     assert sum(each.count for each in report.attempts) >= 5
-    assert report.load_connects
 
 
 @pytest.mark.soak
@@ -114,6 +156,44 @@ def test_users_reconnect_without_an_error_and_keep_their_cookies(tmp_path: Path,
             requests = _requests(base)
     assert {each.outcome for each in requests["GET /"]} == {"ok"}
     assert service.cookies["/"] == (base_class and "session=1")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("base_class", "task", "settings", "are_all_new"),
+    [
+        ("HttpUser", "self.client.get('/')", {"reconnectEveryMs": 0, "users": 1}, True),
+        ("FastHttpUser", "self.client.get('/')", {"reconnectEveryMs": 0, "users": 1}, True),
+        ("HttpUser", "requests.get(OTHER); self.client.get('/')", {}, False),
+        ("HttpUser", "requests.get(self.host); self.client.get('/')", {}, False),
+        ("HttpUser", "anew(self, OTHER)", {}, False),
+        ("HttpUser", "[anew(self, self.host) for _ in range(9)]; self.client.get('/')", {}, False),
+        ("HttpUser", "refused(); anew(self, self.host)", {}, False),
+    ],
+    ids=[
+        "new",
+        "new-fast",
+        "other-host",
+        "unrecorded",
+        "recorded-elsewhere",
+        "most-are-new",
+        "hides-refusals",
+    ],
+)
+def test_only_requests_that_connect_to_the_service_are_new(
+    tmp_path: Path, unused_tcp_port, base_class, task, settings, are_all_new
+):
+    with serving() as service, neighbours(service.server_port, tmp_path):
+        task = task.replace("OTHER", f"'http://127.0.0.2:{service.server_port}/'")
+        code = CONNECTS.format(base=base_class, task=task, port=service.server_port)
+        config = _config(
+            tmp_path, service.server_port, code, heldBack=True, connectionProbe=False, **settings
+        )
+        with running(config, unused_tcp_port) as base:
+            wait_until(base, _at_least(30))
+            spans = _report(base).old_connections
+    assert spans is not None
+    assert (not spans) == are_all_new
 
 
 class Connection:
