@@ -88,7 +88,8 @@ class KubernetesWorld:
         run.note_load(name, load.status)
         run.listening.refresh(scenario)
         # An operator that takes over later has missed some traffic, and must not call a pod idle.
-        if scenario.status.phase == "WarmUp" and (load.status is None or scenario.spec.load is None):
+        load_is_yet_to_start = load.status is None or scenario.spec.load is None
+        if scenario.status.phase in ("Setup", "WarmUp") and load_is_yet_to_start:
             run.traffic.start()
         document = run.verdict()
         faults = observation.see_faults(scenario, cache)
