@@ -27,6 +27,7 @@ WRITTEN = {
         for kind in ("configmaps", "services", "statefulsets.apps", "poddisruptionbudgets.policy")
     ),
     "list services",
+    "list endpointslices.discovery.k8s.io",
     *(f"{verb} deployments.apps" for verb in ("create", "get", "patch", "delete")),
     *(f"get {kind}" for kind in ("replicasets.apps", "daemonsets.apps", "jobs.batch")),
     "patch daemonsets.apps",  # Only to restart them: see test_pod_fault_policy.py.
