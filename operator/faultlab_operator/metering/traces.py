@@ -113,6 +113,8 @@ class Traces:
 
     def _count(self, trace: Trace, time_s: float, reading: MeterReading) -> None:
         for each in reading.flows:
+            if each.peer in trace.pod.addresses:
+                continue  # A network fault sends the pod's incoming packets out again, on their detour.
             key = FlowKey(each.peer, each.port, each.is_client)
             if key not in trace.flows and len(trace.flows) >= MAX_FLOWS:
                 key = _FURTHER_FLOWS

@@ -116,6 +116,7 @@ IDLE = {
     "work only after the heal": [work("web-0", "db-0", 0.1, HEAL + 0.1)],
     "the kubelet's probes": [Talk(NODE, "db-0", 1), Talk(NODE, "db-0", 10, sizes=(99, 120))],
     "a keep-alive": [PING],
+    "a keep-alive on a network fault's detour": [PING, Talk("db-0", "db-0", 1, ONSET, HEAL)],
     "a pool of keep-alives": [PING] * 10,
     "a fast keep-alive": [PING._replace(period_s=0.5)],
     "a slow keep-alive": [PING._replace(period_s=5)],
