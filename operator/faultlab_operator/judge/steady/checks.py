@@ -52,6 +52,8 @@ class SteadyState:
 
     OF_USERS: ClassVar[bool] = False
     """See `Bounds`."""
+    REQUESTS: ClassVar[type[Requests]] = Requests
+    """Decides which requests count as failed."""
 
     def __init__(
         self,
@@ -66,7 +68,7 @@ class SteadyState:
         self._tallies: dict[str, Tally] = {}
         self._of_endpoints: dict[str, SteadyState] = {endpoint: self}
         self.timeline = Timeline(run, faults, changes)
-        self.requests = Requests(run.operations, run.record.scenario_spec, endpoint)
+        self.requests = self.REQUESTS(run.operations, run.record.scenario_spec, endpoint)
         self.machines = Machines(run.record)
 
     def handles(self, entry: ExpectEntry) -> bool:

@@ -340,15 +340,7 @@ class ServiceState(SteadyState):
 class _StrictState(ServiceState):
     """The same run, if the errors that the load could not classify were failures."""
 
-    def __init__(
-        self,
-        run: RecordedRun,
-        faults: Sequence[FaultWindow],
-        changes: Sequence[LoadChange],
-        endpoint: str = "",
-    ) -> None:
-        super().__init__(run, faults, changes, endpoint)
-        self.requests = CountingUnclassified(run.operations, run.record.scenario_spec, endpoint)
+    REQUESTS = CountingUnclassified
 
 
 def _never_served(before: Tally, during: Tally) -> list[str]:
