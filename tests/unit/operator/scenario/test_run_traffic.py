@@ -1,6 +1,5 @@
 """How a run measures its pods' traffic: when it begins and ends, and whom it takes for replicas."""
 
-import asyncio
 from dataclasses import replace
 
 import pytest
@@ -64,7 +63,6 @@ async def test_only_a_service_has_workloads_and_a_head_start(monkeypatch, speaks
     clock.elapsed_s += HEAD_START_S
     await until(lambda: agents.answered > 2)
     traffic.close()
-    await asyncio.sleep(0)
     assert (traffic.needs_head_start, services.traffic_rankings) == (False, {})
     records = traffic.records(faults(clock, 3))
     assert [each.entry for each in records] == [0, 1, 0]
