@@ -103,7 +103,7 @@ def check(
 
     if file is None and not (members or workload) and Path(SCENARIO_FILE).exists():
         file = Path(SCENARIO_FILE)
-    if file is None or file.suffix == ".py":
+    if file is None or file.suffix.lower() == ".py":
         if settings or include or secrets or (file and client):
             raise CliError("--set, --include, --secret and a second file need a scenario: name it first")
         file = file or client or Path(DEFAULT_FILE)

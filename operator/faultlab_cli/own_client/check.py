@@ -62,7 +62,8 @@ def workload_of(file: Path) -> str:
     try:
         nodes = list(ast.walk(ast.parse(file.read_bytes())))
     except SyntaxError as error:
-        raise CliError(f"{file}, line {error.lineno}: SyntaxError: {error.msg}", code=1) from error
+        line = f", line {error.lineno}" if error.lineno else ""
+        raise CliError(f"{file}{line}: SyntaxError: {error.msg}", code=1) from error
     except (ValueError, RecursionError) as error:
         raise CliError(f"{file} is not a Python file: {error}") from error
     defined = {node.name for node in nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)}

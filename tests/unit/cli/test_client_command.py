@@ -69,3 +69,10 @@ def test_a_client_needs_a_scenario_with_a_workload(project):
 def test_a_member_needs_a_host_and_a_port(option):
     with pytest.raises(CliError, match="write HOST:PORT"):
         members_of([option])
+
+
+def test_a_syntax_error_without_a_line_names_none(project):
+    (project / "client.py").write_bytes(b"class Client: ...\0")
+    with pytest.raises(CliError, match="null bytes") as raised:
+        workload_of(project / "client.py")
+    assert "None" not in str(raised.value)
