@@ -190,6 +190,10 @@ def test_a_workflow_runs_as_a_scenario(shop: Lab, tmp_path: Path) -> None:
     original, converted = convert(
         shop, tmp_path, "Workflow", {"entry": "all", "templates": templates}, *SYSTEM
     )
+    scenario = yaml.safe_load(converted.read_text())
+    (kill,) = (entry for entry in scenario["spec"]["timeline"] if entry["fault"]["kind"] == "PodFault")
+    kill["idleTarget"] = True  # No request of this shop reaches the stock.
+    converted.write_text(yaml.safe_dump(scenario))
     since = datetime.now(UTC).isoformat()
     run = shop.begin("run", str(converted), "--out", str(tmp_path / "out"))
     try:
