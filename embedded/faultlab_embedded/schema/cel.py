@@ -5,10 +5,10 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Iterable
-from functools import lru_cache
 from typing import Any
 
-from faultlab_embedded.schema.celexpressions import Optional, escape, evaluate, to_cel
+from faultlab_embedded.schema.celexpressions import Optional, evaluate, to_cel
+from faultlab_embedded.schema.celreads import part_read_by
 from faultlab_embedded.schema.structural import Schema
 from faultlab_embedded.schema.validation import NOWHERE
 from faultlab_embedded.store.errors import FieldError
@@ -19,8 +19,6 @@ MAX_ERRORS = 100
 MAX_REMEMBERED = 128
 """How many inputs that passed a rule remembers. With one more, it forgets them all."""
 _OLD_SELF = re.compile(r"\boldSelf\b")
-ANY_SELF = re.compile(r"\b(?:self|oldSelf)\b")
-FIELD_OF_SELF = re.compile(r"\b(?:self|oldSelf)\.([A-Za-z_][A-Za-z0-9_]*)\b(?!\s*\()")
 _MISSING = object()
 
 
@@ -138,8 +136,8 @@ class _Rule:
 
     def error(self, value: Any, old: Any, path: str) -> FieldError | None:
         """Returns why the value breaks the rule, or None. A rule that cannot be evaluated is broken."""
-        seen = _seen(self._text, value)
-        seen_before = None if old is _MISSING else _seen(self._text, old)
+        seen = part_read_by(self._text, value)
+        seen_before = None if old is _MISSING else part_read_by(self._text, old)
         if seen_before is None and self.is_transition and not self._rule.get("optionalOldSelf"):
             return None
         if not self.is_transition and seen == seen_before:
@@ -148,10 +146,10 @@ class _Rule:
         digest = hashlib.sha256(repr((seen, seen_before)).encode()).digest()
         if digest in self._passed:
             return None
-        activation = self._activation(seen, seen_before)
-        result, problem = evaluate(self._text, activation)
+        result, problem = evaluate(self._text, self._activation(seen, seen_before))
         if result is not True:
-            return self._refusal(activation, problem, path)
+            # The message may read fields that the rule does not.
+            return self._refusal(self._activation(value, None if old is _MISSING else old), problem, path)
         if len(self._passed) >= MAX_REMEMBERED:
             self._passed.clear()
         self._passed.add(digest)
@@ -182,21 +180,6 @@ class _Rule:
         if reason == "FieldValueDuplicate":
             return FieldError.duplicate(where, shown)
         return FieldError.invalid(where, shown, message)
-
-
-def _seen(rule: str, value: Any) -> Any:
-    """The part of a value that a rule reads: all of it, or the fields that it names."""
-    named = _named_fields(rule)
-    if named is None or not isinstance(value, dict):
-        return value
-    return {key: inner for key, inner in value.items() if escape(key) in named}
-
-
-@lru_cache(maxsize=512)
-def _named_fields(rule: str) -> frozenset[str] | None:
-    """The fields of `self` and `oldSelf` that a rule names, or None where it may look at any."""
-    named = FIELD_OF_SELF.findall(rule)
-    return frozenset(named) if len(named) == len(ANY_SELF.findall(rule)) else None
 
 
 def _suffix(field_path: str) -> str:

@@ -10,12 +10,14 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
-from faultlab_embedded.schema.cel import ANY_SELF, FIELD_OF_SELF, RULES
+from faultlab_embedded.schema.cel import RULES
 from faultlab_embedded.schema.celexpressions import compiled, escape
 from faultlab_embedded.schema.structural import EMBEDDED, PRESERVE, Schema
 from faultlab_embedded.store.errors import FieldError
 
 _REASONS = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")
+_ANY_SELF = re.compile(r"\b(?:self|oldSelf)\b")
+_FIELD_OF_SELF = re.compile(r"\b(?:self|oldSelf)\.([A-Za-z_][A-Za-z0-9_]*)\b(?!\s*\()")
 _TEXTS = re.compile(r"""'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*\"""")
 
 
@@ -64,9 +66,9 @@ def _undefined_field(text: str, schema: Schema) -> str | None:
         return None
     known = {escape(name) for name in schema.get("properties") or ()}
     blanked = _TEXTS.sub(lambda found: " " * len(found.group()), text)
-    if not ANY_SELF.search(blanked):
+    if not _ANY_SELF.search(blanked):
         return None
-    for found in FIELD_OF_SELF.finditer(blanked):
+    for found in _FIELD_OF_SELF.finditer(blanked):
         name = found.group(1)
         if name not in known and name not in ("apiVersion", "kind", "metadata"):
             column = found.start(1)

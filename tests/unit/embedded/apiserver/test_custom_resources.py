@@ -8,6 +8,7 @@ import pytest
 
 from faultlab_embedded.schema import cel
 from faultlab_embedded.schema.celexpressions import evaluate
+from faultlab_embedded.schema.celreads import part_read_by
 from faultlab_embedded.store.errors import ApiError, Forbidden, Invalid, NotFound
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry, Write
@@ -242,6 +243,30 @@ def test_a_rule_that_has_passed_is_evaluated_again_for_any_other_input(
     evaluated.clear()
     assert not rules.check({"n": 1})
     assert evaluated, "it remembers only so many inputs"
+
+
+@pytest.mark.parametrize(
+    ("text", "part"),
+    [
+        ("has(self.a)", {"a": {}}),
+        ("has(oldSelf.a.b) && self.a.c == 2", {"a": {"b": {}, "c": 2}}),
+        ("has(self.a.b) && size(self.a.b) == 1", {"a": {"b": {"x": 1}}}),
+        ("self.a.b.x == 1 && self.a.b.all(key, key != '')", {"a": {"b": {"x": 1}}}),
+        ("self.a.b['x'] == 1 && has(self.a.b.y)", {"a": {"b": {"x": 1}}}),
+        ("has(self.a['b'].x)", {"a": {"b": {"x": 1}, "c": 2}}),
+        ("self.d__dash__e == 3", {"d-e": 3}),
+        ("self.f__g == 4", {"f__g": 4}),
+        ("has(self.a) && self == oldSelf", {"a": {"b": {"x": 1}, "c": 2}, "d-e": 3, "f__g": 4}),
+    ],
+)
+def test_a_rule_is_given_what_it_reads(text: str, part: dict[str, Any]) -> None:
+    assert part_read_by(text, {"a": {"b": {"x": 1}, "c": 2}, "d-e": 3, "f__g": 4}) == part
+
+
+def test_a_message_can_name_a_field_that_its_rule_does_not_read() -> None:
+    check = {"rule": "self.n > 0", "messageExpression": "self.name + ' is empty'"}
+    (error,) = cel.Rules({"x-kubernetes-validations": [check]}).check({"n": 0, "name": "the box"})
+    assert "the box is empty" in error.text
 
 
 def test_an_old_object_need_not_mend_what_a_new_rule_forbids() -> None:

@@ -1,0 +1,59 @@
+"""Which part of a value a CEL rule reads.
+
+A rule about `self.status.pod` gives the same answer whatever else the status holds. Leaving the rest out
+spares its conversion, and lets the rule recognize an input that it has seen.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+from typing import Any, TypeAlias
+
+from faultlab_embedded.schema.celexpressions import escape
+
+Reads: TypeAlias = "dict[str, Reads] | None"
+"""The fields that are read, each with what is read of it. None stands for the whole value."""
+
+_PATH = re.compile(
+    r"""
+    (?P<has>\bhas\()?
+    \b(?:self|oldSelf)\b
+    (?P<fields>(?:\.[A-Za-z_]\w*\b(?!\s*\())*)  # A name before a parenthesis is a method.
+    (?P<closed>\))?
+    """,
+    re.VERBOSE,
+)
+
+
+def part_read_by(rule: str, value: Any) -> Any:
+    return _part(value, _reads_of(rule))
+
+
+def _part(value: Any, reads: Reads) -> Any:
+    if reads is None or not isinstance(value, dict):
+        return value
+    part = {}
+    for key, inner in value.items():
+        if key in reads and escape(key) != key:  # The keys of a map are not escaped.
+            part[key] = inner
+        elif escape(key) in reads:
+            part[key] = _part(inner, reads[escape(key)])
+    return part
+
+
+@lru_cache(maxsize=512)
+def _reads_of(rule: str) -> Reads:
+    reads: Reads = {}
+    for path in _PATH.finditer(rule):
+        only_presence = bool(path["has"] and path["closed"])
+        reads = _with_path(reads, path["fields"].split(".")[1:], only_presence)
+    return reads
+
+
+def _with_path(reads: Reads, fields: list[str], only_presence: bool) -> Reads:
+    if reads is None:
+        return None
+    if not fields:
+        return reads if only_presence else None
+    return {**reads, fields[0]: _with_path(reads.get(fields[0], {}), fields[1:], only_presence)}
