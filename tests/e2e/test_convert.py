@@ -193,6 +193,8 @@ def test_a_workflow_runs_as_a_scenario(shop: Lab, tmp_path: Path) -> None:
     scenario = yaml.safe_load(converted.read_text())
     (kill,) = (entry for entry in scenario["spec"]["timeline"] if entry["fault"]["kind"] == "PodFault")
     kill["idleTarget"] = True  # No request of this shop reaches the stock.
+    # Unpaced users would measure how much CPU is left, and any change of that would look like the fault's.
+    scenario["spec"]["load"]["arrival"] = {"mode": "constantRate", "operationsPerSecond": 50}
     converted.write_text(yaml.safe_dump(scenario))
     since = datetime.now(UTC).isoformat()
     run = shop.begin("run", str(converted), "--out", str(tmp_path / "out"))
