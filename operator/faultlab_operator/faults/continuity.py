@@ -113,8 +113,8 @@ class Continuity:
         lapsed = self._leases.interrupted(fault.id)
         if fault.id not in self._mine:
             nodes = self._leases.nodes_of(fault.id)
-            await self._leases.settle(nodes, AGENT_WAIT_S)
-            if all(lease.settled for lease in nodes):
+            late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
+            if not late:
                 self._mine.add(fault.id)
                 lapsed = lapsed or any(lease.found is None or fault.id not in lease.found for lease in nodes)
         away = self._leases.overdue(fault.id)

@@ -50,7 +50,7 @@ class Gaps:
         write.condition("Lifted", None, "Probing", "the agents are removing it")
         await write.save("Paused" if fault.spec.paused else "", "lifted until paused is false again")
         self._leases.sync()
-        await self._leases.settle(nodes, AGENT_WAIT_S)
+        await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
 
     async def verify(self, fault: FaultResource, write: Writer) -> bool:
         """Proves that a lifted fault has no effect; returns whether that is proven."""
@@ -73,4 +73,4 @@ class Gaps:
         write.condition("EffectObserved", None, "Probing", "injected again")
         await write.save("Resumed" if fault.status.state == "Paused" else "", "injected again")
         self._leases.sync()
-        await self._leases.settle(self._leases.nodes_of(fault.id), AGENT_WAIT_S)
+        await self._leases.settle(fault.id, self._leases.nodes_of(fault.id), AGENT_WAIT_S)

@@ -72,6 +72,8 @@ class NodeLease:
         """Fault -> when the first request with it was sent that may have reached the agent."""
         self._due: dict[str, float] = {}
         """Wanted fault -> when its lease ends, or began to be missing for longer than one."""
+        self._in_doubt: frozenset[str] = frozenset()
+        """Faults that an unanswered request may have changed since the last confirmation."""
         self._free_at = 0.0
         self._agents_clock: tuple[int, float] | None = None
         """A reading of the agent's clock and our time of asking for it; None if it must be read again."""
@@ -95,6 +97,15 @@ class NodeLease:
     @property
     def settled(self) -> bool:
         return self.confirmed == self.requested
+
+    def has_settled(self, fault: str) -> bool:
+        """Whether the agent has the fault as it is requested, or is rid of it if it is not.
+
+        Other faults do not count: while they come and go, the node as a whole may never be settled.
+        """
+        if self.confirmed is None or fault in self._in_doubt:
+            return False
+        return _of_fault(self.confirmed, fault) == _of_fault(self.requested, fault)
 
     def free_at(self) -> float:
         """The monotonic time after which every lease sent to the agent has expired."""
@@ -126,14 +137,18 @@ class NodeLease:
                     await self._wake.wait()
 
     async def _renew(self) -> None:
-        wanted = self.requested
+        wanted, in_doubt_before = self.requested, self._in_doubt
+        self._in_doubt |= _faults_that_differ(self.confirmed or (), wanted)
         try:
             status, sent_at = await self._send(wanted)
         except AgentError as error:
             if str(error) != self.error:
                 log.warning("%s", error)
             self.error, self._agents_clock = str(error), None
+            if not error.unsure:
+                self._in_doubt = in_doubt_before
         else:
+            self._in_doubt = frozenset()
             self._note_lapses(wanted)
             self.error, self.confirmed = "", wanted
             self._free_at = sent_at + LEASE_S
@@ -236,11 +251,11 @@ class Leases:
             if any(injection.id == fault_id for injection in lease.wanted)
         ]
 
-    async def settle(self, nodes: list[NodeLease], timeout_s: float) -> list[NodeLease]:
-        """Waits until the agents confirmed what is wanted; returns those that have not in time."""
+    async def settle(self, fault_id: str, nodes: list[NodeLease], timeout_s: float) -> list[NodeLease]:
+        """Waits until the agents confirmed what is wanted of a fault; returns those that have not in time."""
         deadline = self._clock.monotonic() + timeout_s
         while True:
-            waiting = [lease for lease in nodes if not lease.settled]
+            waiting = [lease for lease in nodes if not lease.has_settled(fault_id)]
             left = deadline - self._clock.monotonic()
             if not waiting or left <= 0:
                 return waiting
@@ -291,6 +306,17 @@ class Leases:
         for task in self._tasks.values():
             task.cancel()
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+
+
+def _of_fault(injections: tuple[AnyInjection, ...], fault: str) -> list[AnyInjection]:
+    return [each for each in injections if each.id == fault]
+
+
+def _faults_that_differ(old: tuple[AnyInjection, ...], new: tuple[AnyInjection, ...]) -> set[str]:
+    if old == new:
+        return set()
+    faults = {each.id for each in (*old, *new)}
+    return {fault for fault in faults if _of_fault(old, fault) != _of_fault(new, fault)}
 
 
 def _applied(status: InjectionsStatus) -> dict[tuple[str, str], str]:

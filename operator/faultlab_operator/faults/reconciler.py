@@ -255,7 +255,7 @@ class FaultReconciler:
         """Asks the agents to apply the fault to the targets in its status."""
         self._leases.sync()
         nodes = self._leases.nodes_of(fault.id)
-        late = await self._leases.settle(nodes, AGENT_WAIT_S)
+        late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
         problem = _problem(fault.id, nodes, late) if nodes else "none of its pods is running"
         now = self._services.clock.now()
         self._announce(fault, write)  # Even a failed injection may have hit some pods.
@@ -395,7 +395,7 @@ class FaultReconciler:
         ):
             write.condition("EffectObserved", None, "Probing", "an affected pod was restarted")
             await write.save()
-            await self._leases.settle(self._leases.nodes_of(fault.id), AGENT_WAIT_S)
+            await self._leases.settle(fault.id, self._leases.nodes_of(fault.id), AGENT_WAIT_S)
 
     def _containers(self, fault: FaultResource) -> frozenset[str]:
         return frozenset(at.ref.container_id for at in self._pods_of(fault).values())
@@ -456,7 +456,7 @@ class FaultReconciler:
         nodes = [
             self._leases.node(name) for name in sorted({at.node for at in self._pods_of(fault).values()})
         ]
-        late = await self._leases.settle(nodes, AGENT_WAIT_S)
+        late = await self._leases.settle(fault.id, nodes, AGENT_WAIT_S)
         now = self._services.clock
         if any(lease.free_at() > now.monotonic() for lease in late):
             write.condition("Healed", None, "Healing", _problem(fault.id, nodes, late))

@@ -12,6 +12,7 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.access import CONSENT
 from faultlab_operator.faults.reconciler import FaultReconciler
 
+from tests.unit.operator.fake_members import until
 from tests.unit.operator.faults.fakes import NAMESPACE
 from tests.unit.operator.faults.stepping import SteppedLab
 
@@ -87,7 +88,7 @@ async def test_a_copied_status_does_not_carry_a_fault_into_another_namespace(lab
     await lab.kube.delete(*original)
     assert (await lab.step(copy))["state"] == "Healed"
     assert "its status names namespace lab" in lab.message(copy, "Interrupted")
-    assert not injected(lab)
+    await until(lambda: not injected(lab))  # The copy's heal does not wait for the end of the original.
 
 
 async def test_a_restarted_operator_keeps_a_permitted_fault(lab: SteppedLab) -> None:

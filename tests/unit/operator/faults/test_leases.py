@@ -162,7 +162,7 @@ async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that
     leases = Leases(agents, clock, lambda: wanted)  # type: ignore[arg-type]
     try:
         leases.sync()
-        assert not await leases.settle(leases.nodes_of(FAULT.id), 5)
+        assert not await leases.settle(FAULT.id, leases.nodes_of(FAULT.id), 5)
         agents.of["far"].fails = AgentError("gone")
         clock.elapsed_s += LEASE_S - 0.1
         leases.sync()
@@ -170,7 +170,7 @@ async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that
         await leases.node("near").next_answer
         clock.elapsed_s += 0.2
         leases.sync()
-        assert not await leases.settle([leases.node("near")], 5)
+        assert not await leases.settle(FAULT.id, [leases.node("near")], 5)
         assert agents.sent("near") == [other.id]
         clock.elapsed_s += 10 * LEASE_S
         leases.sync()
@@ -179,8 +179,60 @@ async def test_a_fault_that_one_node_lost_is_withheld_from_the_others_until_that
         await leases.node("far").next_answer
         assert agents.sent("far") == [FAULT.id]
         leases.sync()
-        assert not await leases.settle(leases.nodes_of(FAULT.id), 5)
+        assert not await leases.settle(FAULT.id, leases.nodes_of(FAULT.id), 5)
         assert agents.sent("near") == [FAULT.id, other.id]
         assert leases.interrupted(FAULT.id)
     finally:
         await leases.close()
+
+
+class BusyAgent(OneAgent):
+    """Answers each request only when the test lets it."""
+
+    def __init__(self, clock: ManualClock) -> None:
+        super().__init__(clock, ahead_s=0.0)
+        self.requests: asyncio.Queue[asyncio.Event] = asyncio.Queue()
+
+    async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
+        self.requests.put_nowait(may_answer := asyncio.Event())
+        await may_answer.wait()
+        return await super().put(node, wanted)
+
+    async def answer(self, lease: NodeLease, meanwhile: tuple[PartitionInjection, ...]) -> None:
+        may_answer = await asyncio.wait_for(self.requests.get(), 5)
+        lease.want(meanwhile)
+        may_answer.set()
+        await answered(lease)
+
+
+async def test_a_fault_is_confirmed_while_others_keep_changing(clock: ManualClock) -> None:
+    first, second = (PartitionInjection(f"lab/{name}/1", 3000, ()) for name in ("first", "second"))
+    agent = BusyAgent(clock)
+    lease = NodeLease("node-0", agent, clock)  # type: ignore[arg-type]
+    lease.want((FAULT,))
+    running = asyncio.create_task(lease.run())
+    try:
+        await agent.answer(lease, meanwhile=(FAULT, first))
+        assert (lease.has_settled(FAULT.id), lease.has_settled(first.id)) == (True, False)
+        await agent.answer(lease, meanwhile=(first,))
+        assert (lease.has_settled(FAULT.id), lease.has_settled(first.id)) == (False, True)
+        await agent.answer(lease, meanwhile=(first, second))
+        assert (lease.has_settled(FAULT.id), lease.settled) == (True, False)
+    finally:
+        running.cancel()
+
+
+@pytest.mark.parametrize("unsure", [True, False])
+async def test_a_fault_is_not_gone_while_an_unanswered_request_may_have_brought_it(
+    clock: ManualClock, unsure: bool
+) -> None:
+    agent = BusyAgent(clock)
+    lease = NodeLease("node-0", agent, clock)  # type: ignore[arg-type]
+    running = asyncio.create_task(lease.run())
+    try:
+        await agent.answer(lease, meanwhile=(FAULT,))
+        agent.fails = AgentError("no answer", unsure=unsure)
+        await agent.answer(lease, meanwhile=())
+        assert lease.has_settled(FAULT.id) is not unsure
+    finally:
+        running.cancel()
