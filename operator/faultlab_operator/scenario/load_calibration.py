@@ -38,13 +38,32 @@ def seems_behind(status: LoadStatus, late_ms: float) -> bool:
     )
 
 
+def is_below_minimum(spec: ScenarioSpec, status: LoadStatus) -> bool:
+    """Whether the load has yet to show the scenario's minimum rate.
+
+    The judge takes the mean of the warm-up's last seconds, so one good second after bad ones is not enough.
+    """
+    minimum, pace = spec.warm_up.minimum_operations_per_second, status.pace
+    if not minimum:
+        return False
+    if status.window.ok < minimum:
+        return True
+    if pace is None or pace.seconds < MEASURED_S:
+        return _was_lowered(status)
+    return pace.operations_per_second - pace.errors_per_second < minimum
+
+
+def _was_lowered(status: LoadStatus) -> bool:
+    return status.told is not None and status.told.at_most is not None
+
+
 def lacks_baseline(status: LoadStatus, late_ms: float) -> bool:
     """Whether answers are late because of the machine, or a lowered rate has not been measured yet."""
     pace = status.pace
     if status.offered_per_second is None or status.busy:
         return False
     if pace is None or pace.seconds < MEASURED_S:
-        return status.told is not None and status.told.at_most is not None
+        return _was_lowered(status)
     return max(pace.p50_ms or 0.0, status.window.p50_ms or 0.0) > late_ms
 
 

@@ -21,7 +21,12 @@ from datetime import datetime, timedelta
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord, Phase, Verdict
 from faultlab_operator.common.times import parse_time
-from faultlab_operator.scenario.load_calibration import lacks_baseline, reduced_rate, seems_behind
+from faultlab_operator.scenario.load_calibration import (
+    is_below_minimum,
+    lacks_baseline,
+    reduced_rate,
+    seems_behind,
+)
 from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.scenario.nemesis.plan import Drawn, Scripted, planned_faults, scripted_ms
 from faultlab_operator.scenario.own_client import has_client, repeated_reads_s
@@ -274,7 +279,7 @@ def _warm_up_left_s(spec: ScenarioSpec, status: LoadStatus) -> float:
 
 def _is_too_slow(context: _Context, status: LoadStatus) -> bool:
     """Whether the load is not yet good enough to be the run's baseline."""
-    if status.window.ok < context.spec.warm_up.minimum_operations_per_second:
+    if is_below_minimum(context.spec, status):
         return True
     if context.seen.load.of_requests:
         return lacks_requests(context.spec, status)

@@ -369,6 +369,30 @@ def test_the_warm_up_waits_for_a_slow_load_but_not_for_ever() -> None:
     assert wanted_s + WARM_UP_TIMEOUT_S <= lasted_s <= wanted_s + WARM_UP_TIMEOUT_S + 2
 
 
+@pytest.mark.parametrize(
+    ("pace", "at_most", "goes_on"),
+    [
+        (LoadPace(3.0, 170, 2.0), None, True),
+        (LoadPace(3.0, 210, 2.0, errors_per_second=40), None, True),
+        (LoadPace(0.1, 170, 2.0), None, False),
+        (None, 210, True),
+        (LoadPace(0.5, 210, 2.0), 210, True),
+        (LoadPace(2.0, 210, 2.0), 210, False),
+    ],
+)
+def test_one_good_second_does_not_end_a_slow_warm_up(pace, at_most, goes_on) -> None:
+    def just_recovered(world: SimulatedWorld) -> None:
+        if world.seen.load.status is not None and world.progress.phase == "WarmUp":
+            window, told = LoadWindow(210, 120, 210, 0, 0, 2.0, 2.0), LoadOffer(at_most=at_most)
+            status = msgspec.structs.replace(world.seen.load.status, window=window, pace=pace, told=told)
+            world.seen = replace(world.seen, load=replace(world.seen.load, status=status))
+
+    scenario = spec(warmUp={"duration": "2s", "minimumOperationsPerSecond": 200})
+    progress = SimulatedWorld(scenario, bend=just_recovered).run().progress
+    lasted = progress.started_at("Fault") - progress.started_at("WarmUp")
+    assert (lasted.total_seconds() > WARM_UP_TIMEOUT_S) is goes_on
+
+
 def test_a_run_changes_its_systems_in_order_and_waits_until_each_is_what_it_shall_be() -> None:
     def becomes(world: SimulatedWorld) -> None:
         if world.changed_at is not None and world.now - world.changed_at > timedelta(seconds=4):
