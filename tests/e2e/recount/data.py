@@ -89,6 +89,10 @@ def lost(run: Run) -> list[Call]:
     for writes, reads in _by_key(run.calls):
         if all(write.latest_end < reads[-1].start for write in writes if write.outcome == "ok"):
             final = [read for read in reads if read.start > quiet] or reads[-1:]
+            if (
+                writes[0].invoke["f"] == "add"
+            ):  # A set is read in rounds, and each member's last answer counts.
+                final = list({read.member: read for read in final}.values())
             found += set.intersection(*(set(_missed(read, writes)) for read in final))
     return sorted(found, key=lambda write: write.latest_end)
 
