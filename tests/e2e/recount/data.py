@@ -86,13 +86,14 @@ def lost(run: Run) -> list[Call]:
     """Writes that none of the final reads shows, in the order in which they were acknowledged."""
     quiet = max((call.latest_end for call in run.calls if call.is_write and call.outcome == "ok"), default=0)
     found = [*_lost_from_logs(run), *_lost_from_a_queue(run)]
+    last_part = min(
+        (line["value"]["lastPartNs"] for line in run.history if line["f"] == "finalReads"), default=0
+    )
     for writes, reads in _by_key(run.calls):
         if all(write.latest_end < reads[-1].start for write in writes if write.outcome == "ok"):
             final = [read for read in reads if read.start > quiet] or reads[-1:]
-            if (
-                writes[0].invoke["f"] == "add"
-            ):  # A set is read in rounds, and each member's last answer counts.
-                final = list({read.member: read for read in final}.values())
+            if writes[0].invoke["f"] == "add":
+                final = [read for read in final if read.start >= last_part] or final
             found += set.intersection(*(set(_missed(read, writes)) for read in final))
     return sorted(found, key=lambda write: write.latest_end)
 

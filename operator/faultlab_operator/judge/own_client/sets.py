@@ -134,7 +134,9 @@ def _ending(scan: _Scan, final_reads: FinalReads | None) -> tuple[Ending, Interv
     last = {member: _values(reads[-1]) for member, reads in scan.finals.items() if reads[-1].start >= from_ns}
     if not last:
         return Ending(len(scan.acknowledged), ()), Intervals()
-    somewhere = _union(last.values()) & scan.acknowledged
+    # Not only the last reads: a member may pass each read on to another replica.
+    late = [read for reads in scan.finals.values() for read in reads if read.start >= from_ns]
+    somewhere = _union(map(_values, late)) & scan.acknowledged
     disputed = _union(somewhere - values for values in last.values())
     earlier = [read for reads in scan.finals.values() for read in reads if read.start < from_ns]
     # A store that has only just begun to answer is compared with its first answers.

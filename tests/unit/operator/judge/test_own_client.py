@@ -93,6 +93,17 @@ def test_a_write_is_lost_only_if_the_end_of_the_final_reads_proves_it(tmp_path, 
     assert verdict.lost_writes == (5 if result == "fail" else 0)
 
 
+@pytest.mark.parametrize("last", [ALL, HOLE], ids=["shown last", "missed last"])
+def test_a_value_that_the_last_part_shows_is_not_lost_whichever_replica_answers_last(tmp_path, last):
+    """The member passes each read on to some replica, and these have diverged. None has 10."""
+    answers = [HOLE, ALL, HOLE, last]
+    reads = [
+        ("a", second, set(values) - {10}) for second, values in zip((21, 42, 44, 46), answers, strict=True)
+    ]
+    verdict = _judged(_ended(_run("set", [("a", 20.5, range(1, 10)), *reads])), tmp_path)
+    assert (check(verdict, KEPT).result, verdict.lost_writes) == ("fail", 1)
+
+
 def test_a_run_in_which_nothing_happened_still_has_a_headline(tmp_path):
     made = _ended(_run("set", [("a", 21, ALL), ("a", 45, ALL)]))
     made.record = msgspec.structs.replace(made.record, faults=())
