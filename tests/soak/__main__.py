@@ -106,7 +106,8 @@ def main(words: list[str]) -> int:
     try:
         for name in chosen:
             part = PARTS[name]
-            first = Round(str(ledger.folder), name, 1, arguments.runs or part.runs, commit, *arguments.shard)
+            runs = arguments.runs or part.runs
+            first = Round(str(ledger.folder), name, 1, runs, commit, *arguments.shard, fewest_runs=part.runs)
             run_part(part, first, [f"--kube-context={arguments.kube_context}"] if part.needs_cluster else [])
     finally:
         passed = report(ledger, chosen)

@@ -26,6 +26,8 @@ class Round(msgspec.Struct, frozen=True):
     commit: str
     shard: int = 1
     shards: int = 1
+    fewest_runs: int = 1
+    """The part is complete only with so many, even if the user asks for fewer now."""
 
     def is_mine(self, test: str) -> bool:
         """By the name alone, so that a test stays in its shard when others are added."""
@@ -63,7 +65,8 @@ class Selector:
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
         this = self._round
-        Ledger(Path(this.ledger)).write_plan(Plan(this.part, this.runs, [item.nodeid for item in items]))
+        plan = Plan(this.part, max(this.runs, this.fewest_runs), [item.nodeid for item in items])
+        Ledger(Path(this.ledger)).write_plan(plan)
         due: list[pytest.Item] = []
         others: list[pytest.Item] = []
         for item in items:

@@ -1,5 +1,6 @@
 """The soak's driver, with real pytest sessions on a few tests that note when they run."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -75,6 +76,12 @@ def test_a_soak_that_was_stopped_goes_on_where_it_was(few: Soak) -> None:
     (few.folder / "stop-c").unlink()
     assert few.run("--runs", "2") == (0, "cd" + "abcd")
     assert few.row("| few |")[:5] == ["4", "8", "0", "0", "0"]
+
+
+def test_fewer_runs_than_a_part_needs_leave_the_others_to_do(few: Soak) -> None:
+    soak.PARTS["few"] = replace(soak.PARTS["few"], runs=3)
+    assert few.run("--runs", "1") == (0, "abcd")
+    assert few.row("| few |")[:3] == ["4", "4", "8"]
 
 
 def test_shards_share_out_the_tests_and_fill_one_table(few: Soak) -> None:
