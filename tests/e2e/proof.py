@@ -11,9 +11,6 @@ from faultlab_operator.runs.record import read_record
 from tests.e2e.lab import Lab
 from tests.e2e.recount import discrepancies
 
-WORST_AT_ZERO = ("availability", "throughput")
-"""The size of their damage is what was left."""
-
 
 def passes(lab: Lab, scenario: Path, folder: Path) -> dict[str, Any]:
     """Runs it into `folder/out`; the verdict, which is Pass, with every fault proven and healed."""
@@ -46,7 +43,9 @@ def _assert_lesson_comes_first(verdict: dict[str, Any]) -> None:
     shown = [check for check in expected if not check["preventedBy"]]
     for check in shown:
         damage = check["damage"]
-        assert damage["size"] > 0 or check["check"] in WORST_AT_ZERO, f"{check['name']} has no size"
+        # The size of this damage is the availability that was left, so an outage has size zero.
+        is_outage = check["check"] == "availability" and "availability was 0%" in damage["clause"]
+        assert damage["size"] > 0 or (is_outage and damage["size"] == 0), f"{check['name']} has no size"
         assert re.search(r"\d|\b(once|twice)\b", damage["clause"]), f"no size in {damage['clause']!r}"
         assert damage["clause"] in lesson["happened"]
         assert damage["clause"] in " ".join(verdict["headline"])
