@@ -3,6 +3,7 @@
 Descriptors are held only as long as work is done: while one is open, a dead pod's namespace and its veth
 stay. Entering is a matter of the calling thread alone, so it must be a worker thread that runs nothing else
 meanwhile, never the event loop's. Sockets made inside stay inside and can be used from any thread.
+Threads and processes that are started inside stay there too, and keep the namespace until they end.
 """
 
 import ctypes

@@ -8,7 +8,8 @@ import socket
 import time
 from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
+from pathlib import Path
 
 import aiohttp
 import msgspec
@@ -366,6 +367,22 @@ async def test_a_dead_pods_network_goes_though_it_was_cut_and_probed(node: Node)
     b.process.wait()
     await until("the veth is gone", lambda: b.veth not in {name for _, name in socket.if_nameindex()})
     assert await node.active() == []
+
+
+async def test_no_thread_of_the_agent_stays_in_a_pods_network(node: Node) -> None:
+    """It would keep that network after the pod's end."""
+    a, b, _ = node.pods
+    await node.put(OWNER, injection("visited", deaf(b, a)))
+    await node.probe([(a, b)])
+
+    def networks() -> set[str]:
+        found = set()
+        for thread in Path(f"/proc/{node.agent.pid}/task").iterdir():
+            with suppress(FileNotFoundError):  # The thread has ended.
+                found.add(os.readlink(thread / "ns/net"))
+        return found
+
+    await until("all threads are at home", lambda: networks() == {os.readlink("/proc/self/ns/net")})
 
 
 async def test_datagrams_that_cannot_be_sent_are_reported(node: Node) -> None:

@@ -25,16 +25,17 @@ class PodWorkers:
         self._closing = ThreadPoolExecutor(_THREADS, "closing")
 
     def start(self, namespace: NetworkNamespace, work: Callable[[Partitions], T]) -> Future[T]:
-        """Runs `work` inside. The namespace may be closed once the future is done."""
+        """Runs `work` on the namespace's tables. The namespace may be closed once the future is done."""
 
-        def inside() -> T:
-            kernel = nftables.Kernel()
+        def visit() -> T:
+            # Only the socket is made inside: `submit` may start a thread, which would stay there.
+            kernel = namespace.run(nftables.Kernel)
             try:
                 return work(Partitions(kernel))
             finally:
                 self._closing.submit(kernel.close)
 
-        return self._pool.submit(namespace.run, inside)
+        return self._pool.submit(visit)
 
     def run(self, namespace: NetworkNamespace, work: Callable[[Partitions], T]) -> T:
         """Starts `work` and waits for its result. Raises NamespaceRefused or what `work` raises."""
