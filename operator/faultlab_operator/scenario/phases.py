@@ -236,6 +236,9 @@ def _warm_up(context: _Context) -> Step:
     if status is not None and status.phase == "stopped":
         return context.break_off("the load was stopped before anything was broken")
     if status is not None and status.ended:
+        if _plan_has_begun(status):
+            # The warm-up was over, and a stop condition was met before the next status came.
+            return context.on_to("Fault")
         return context.break_off(f"the load ended {status.ended}, before anything was broken")
     if status is None or status.phase != "running":
         is_held = context.seen.holds_load or context.seen.awaits_relays
@@ -263,7 +266,7 @@ def _warm_up_running(context: _Context, status: LoadStatus) -> Step:
         return context.wait(requeue_after_s=min(max(left_s, 0.1), POLL_INTERVAL_S))
     if load.write_problem and not load.of_requests:
         return context.break_off(f"no write succeeded during the warm-up: {status.write_problem}")
-    if _has_plan(spec) and not (status.told and status.told.begin):
+    if _has_plan(spec) and not _plan_has_begun(status):
         return context.wait(BeginPlan(), requeue_after_s=AT_ONCE_S)
     return context.on_to("Fault")
 
@@ -289,6 +292,11 @@ def _is_too_slow(context: _Context, status: LoadStatus) -> bool:
 def _has_plan(spec: ScenarioSpec) -> bool:
     """Whether the load changes or ends by itself: it has a shape or a stop condition."""
     return spec.load is not None and (spec.load.shape is not None or spec.load.stop is not None)
+
+
+def _plan_has_begun(status: LoadStatus) -> bool:
+    """Whether the load has been told that its shape and its stop conditions count from now on."""
+    return bool(status.told and status.told.begin)
 
 
 def _load_is_over(seen: Observation) -> bool:

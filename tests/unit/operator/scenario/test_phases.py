@@ -190,6 +190,19 @@ def test_a_loads_plan_begins_with_the_timeline_and_its_end_leads_on_to_the_verdi
     assert SimulatedWorld().run().actions(BeginPlan) == []
 
 
+def test_a_stop_condition_that_is_met_as_the_plan_begins_does_not_break_the_run_off() -> None:
+    def ends_at_once(world: SimulatedWorld) -> None:
+        status = world.seen.load.status
+        if status is not None and status.phase == "running" and status.told and status.told.begin:
+            ended = msgspec.structs.replace(status, phase="finishing", ended="after 100 operations")
+            world.seen = replace(world.seen, load=replace(world.seen.load, status=ended))
+
+    load = {"system": {"kind": "RaftCluster", "name": "demo"}, "stop": {"operations": 100}}
+    world = SimulatedWorld(spec(load=load, timeline=[]), bend=ends_at_once).run()
+    assert world.progress.reasons == ()
+    assert world.phases() == WAYS
+
+
 def test_a_load_that_fails_under_a_fault_has_the_fault_healed_at_once() -> None:
     world = SimulatedWorld(bend=load_dies).run()
     assert world.actions(HealFault)
