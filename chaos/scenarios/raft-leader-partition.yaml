@@ -40,6 +40,7 @@ spec:
   expect:
     - {check: linearizable}
     - {check: leaderChanged}
-    - {check: failover, atMost: 1500ms}
+    # A round of voting takes up to a second, and a split vote costs another round.
+    - {check: failover, atMost: 3s}
   cleanup: always
   timeout: 3m

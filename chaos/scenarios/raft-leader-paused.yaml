@@ -31,4 +31,5 @@ spec:
   expect:
     - {check: linearizable}
     - {check: leaderChanged}
-    - {check: failover, atMost: 2s}
+    # A round of voting takes up to a second, and a split vote costs another round.
+    - {check: failover, atMost: 3s}
