@@ -27,3 +27,4 @@ spec:
   settle: 85s  # four locks with four steps of 5s, and one step more: the first one may have begun before
   expect:
     - {check: mutualExclusion}
+  timeout: 5m  # on a cluster, its many pods may need a minute to start

@@ -11,11 +11,15 @@ from faultlab_operator.runs.record import read_record
 from tests.e2e.lab import Lab
 from tests.e2e.recount import discrepancies
 
+RUN_TIMEOUT_S = 480
+"""Long enough for a slow run to end by its own timeout, with a verdict and a cleanup. A command that is
+killed earlier leaves its run going, and the next scenarios find their system in use."""
+
 
 def passes(lab: Lab, scenario: Path, folder: Path) -> dict[str, Any]:
     """Runs it into `folder/out`; the verdict, which is Pass, with every fault proven and healed."""
     out = folder / "out"
-    code, verdict = lab.run(scenario, out)
+    code, verdict = lab.run(scenario, out, timeout_s=RUN_TIMEOUT_S)
     assert (code, verdict.get("verdict")) == (0, "Pass"), (folder / "out.log").read_text()
     for fault in verdict["faults"]:
         assert all(fault[proof] for proof in ("injectedAt", "observedAt", "healedAt", "healVerifiedAt"))

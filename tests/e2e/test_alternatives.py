@@ -11,9 +11,9 @@ from faultlab_cli.library import SCENARIOS
 from faultlab_operator.judge.declared import check_of_anomaly
 
 from tests.e2e.lab import Lab
-from tests.e2e.proof import passes
+from tests.e2e.proof import RUN_TIMEOUT_S, passes
 
-pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(420)]
+pytestmark = [pytest.mark.e2e, pytest.mark.soak, pytest.mark.timeout(RUN_TIMEOUT_S + 60)]
 ALTERNATIVES = [
     pytest.param(name, index, id=f"{name}-{index + 1}")
     for name in SCENARIOS.names()

@@ -12,7 +12,7 @@ import pytest
 from faultlab_cli.images import images_of
 
 from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab
-from tests.e2e.proof import passes
+from tests.e2e.proof import RUN_TIMEOUT_S, passes
 
 pytestmark = pytest.mark.e2e
 SCENARIOS = sorted((ROOT / "chaos" / "scenarios").glob("*.yaml"))
@@ -145,17 +145,16 @@ def _marks(path: Path) -> list[pytest.MarkDecorator]:
         marks.append(pytest.mark.certain)
     if MAIN_SYSTEMS.search(path.read_text()):
         marks.append(pytest.mark.main_system)
-    if name == "mysql-lost-update":
-        marks.append(pytest.mark.timeout(240))  # A busy machine needs a minute to create the database.
     if name in EXTENDED:
         marks.append(pytest.mark.extended)
     elif name in OF_A_SYSTEM:
         marks.append(pytest.mark.smoke)
     elif name not in OF_A_FAMILY:
-        marks += [pytest.mark.soak, pytest.mark.timeout(240)]  # lock-contention takes about two minutes.
+        marks.append(pytest.mark.soak)
     return marks
 
 
+@pytest.mark.timeout(RUN_TIMEOUT_S + 60)
 @pytest.mark.parametrize(
     "scenario", [pytest.param(path, marks=_marks(path), id=path.stem) for path in SCENARIOS]
 )
