@@ -30,5 +30,4 @@ spec:
   expect:
     - {check: linearizable}
     - {check: leaderChanged}
-    # A round of voting takes up to a second, and a split vote costs another round.
-    - {check: failover, atMost: 3s}
+    - {check: failover, atMost: 2s}

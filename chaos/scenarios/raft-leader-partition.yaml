@@ -40,7 +40,6 @@ spec:
   expect:
     - {check: linearizable}
     - {check: leaderChanged}
-    # A round of voting takes up to a second, and a split vote costs another round.
-    - {check: failover, atMost: 3s}
+    - {check: failover, atMost: 1500ms}
   cleanup: always
   timeout: 3m

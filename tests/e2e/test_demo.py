@@ -28,23 +28,17 @@ def test_the_demo_ends_in_pass_with_proof(world_lab: Lab, tmp_path: Path) -> Non
     _assert_a_leader_fell(verdict, tmp_path / "out")
 
 
-def _slowest_failover_ms(verdict: dict[str, Any]) -> int:
-    """1.5 s, and another second for each split vote, which leaves a term without a leader."""
-    split_votes = verdict["terms"][1] - verdict["terms"][0] - 1
-    return 1500 + 1000 * int(split_votes)
-
-
 def _assert_a_leader_fell(verdict: dict[str, Any], out: Path) -> None:
     assert sum(verdict["operations"].values()) >= 3000
     (failover,) = (check for check in verdict["checks"] if check["name"] == "failover")
     assert failover["result"] == "pass"
-    assert "3s expected" in failover["message"]
+    assert "1500ms expected" in failover["message"]
     if verdict["failoverMs"] is None:
         # The bound is proven at any rate, but an exact figure takes 200 writes a second.
         assert "below 200 writes/s" in verdict["notStated"]["failover"]
         assert any(note.startswith("This machine managed") for note in verdict["notes"])
     else:
-        assert 0 < verdict["failoverMs"] <= _slowest_failover_ms(verdict)
+        assert 0 < verdict["failoverMs"] <= 1500
         assert verdict["unavailabilityMs"] >= 0
     assert verdict["leaderBefore"] != verdict["leaderAfter"]
     assert len(verdict["terms"]) >= 2
@@ -93,7 +87,7 @@ def test_the_demo_passes_ten_times_in_a_row(world_lab: Lab, tmp_path: Path) -> N
     for number in range(10):
         code, verdict = world_lab.run(DEMO, tmp_path / str(number))
         assert code == 0, verdict.get("reasons")
-        assert verdict["failoverMs"] <= _slowest_failover_ms(verdict)
+        assert verdict["failoverMs"] <= 1500
         assert_story_is_true(tmp_path / str(number), verdict)
 
 
