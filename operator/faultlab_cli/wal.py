@@ -20,6 +20,8 @@ EXIT_CODES = {"ok": 0, "torn": 1, "damaged": 65}
 arguments."""
 EXIT_NOTHING_THERE = 66
 """EX_NOINPUT of sysexits.h: no verdict, for there is no log."""
+EXIT_TRY_AGAIN = 75
+"""EX_TEMPFAIL of sysexits.h: no verdict, for the member changed the log during every read."""
 
 app = typer.Typer(
     help="Inspect a Raft member's log on disk. Read-only, so it is safe while the member is running.",
@@ -59,7 +61,7 @@ def inspect(
 @app.command()
 def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = Output.table) -> None:
     """Check whether a member can start from this log. Exit codes: 0 ok, 1 torn tail (cut off at start),
-    65 damaged (the member refuses to start), 66 no log found."""
+    65 damaged (the member refuses to start), 66 no log found, 75 it changed during every read."""
     reports = _read_reports(directory, 0)
     if as_json or output is not Output.table:
         show(_named(reports), Output.json if as_json else output)
@@ -75,13 +77,20 @@ def verify(directory: Directory, as_json: AsJson = False, output: OutputOfWal = 
 
 def _read_reports(directory: Path, groups: int) -> "list[WalReport]":
     from faultlab.runtime.files import RealFiles
-    from faultlab.systems.raft.storage.inspection import NothingHere, inspect_directory, member_directories
+    from faultlab.systems.raft.storage.inspection import (
+        KeepsChanging,
+        NothingHere,
+        inspect_directory,
+        member_directories,
+    )
 
     files = RealFiles()
     try:
         return [inspect_directory(files, found, groups) for found in member_directories(files, directory)]
     except NothingHere as error:
         raise CliError(str(error), EXIT_NOTHING_THERE) from error
+    except KeepsChanging as error:
+        raise CliError(str(error), EXIT_TRY_AGAIN) from error
     except OSError as error:
         raise CliError(
             f"cannot read {error.filename or directory}: {error.strerror}; run this as the same user"

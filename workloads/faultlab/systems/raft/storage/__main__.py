@@ -9,7 +9,7 @@ from pathlib import Path
 
 from faultlab.runtime.files import RealFiles
 
-from .inspection import NothingHere, inspect_directory, member_directories
+from .inspection import KeepsChanging, NothingHere, inspect_directory, member_directories
 
 
 def main(arguments: list[str]) -> None:
@@ -20,7 +20,7 @@ def main(arguments: list[str]) -> None:
     try:
         for directory in member_directories(files, Path(arguments[0])):
             print(f"{directory}: {''.join(inspect_directory(files, directory).verdict())}")
-    except (NothingHere, OSError) as error:
+    except (NothingHere, KeepsChanging, OSError) as error:
         sys.exit(str(error))
 
 

@@ -23,7 +23,7 @@ from .snapshots import read_meta, verify
 
 State: TypeAlias = Literal["ok", "torn", "damaged"]
 
-MAX_ATTEMPTS = 4
+MAX_ATTEMPTS = 20
 PAUSE_S = 0.15
 """Longer than a sync takes; a member that runs is done with a group by then."""
 
@@ -115,6 +115,10 @@ class NothingHere(Exception):
     """A directory that holds no log; the message says what it holds instead."""
 
 
+class KeepsChanging(Exception):
+    """A log whose member changed it during every read, so that nothing can be said about it."""
+
+
 def member_directories(files: FileSystem, directory: Path) -> list[Path]:
     """The ids' directories that `directory` is or holds; raises NothingHere."""
     if not files.exists(directory):
@@ -140,16 +144,18 @@ def member_directories(files: FileSystem, directory: Path) -> list[Path]:
 
 
 def inspect_directory(files: FileSystem, member_dir: Path, last_groups: int = 0) -> WalReport:
-    """Inspects one id's directory, up to MAX_ATTEMPTS times because a running member may change it."""
-    report = _inspect_once(files, member_dir, last_groups)
-    for _ in range(MAX_ATTEMPTS - 1):
-        if report.state == "ok":
-            break
+    """Inspects one id's directory until it is whole or shows the same problem twice; raises KeepsChanging."""
+    before = None
+    for _ in range(MAX_ATTEMPTS):
+        report = _inspect_once(files, member_dir, last_groups)
+        problem = (report.file, report.offset, report.what)
+        if report.state == "ok" or problem == before:
+            return report
+        before = problem
         time.sleep(PAUSE_S)
-        before, report = report, _inspect_once(files, member_dir, last_groups)
-        if (before.file, before.offset, before.what) == (report.file, report.offset, report.what):
-            break
-    return report
+    raise KeepsChanging(
+        f"{member_dir} changed during each of {MAX_ATTEMPTS} reads; try again, or stop the member first"
+    )
 
 
 def _inspect_once(files: FileSystem, member_dir: Path, last_groups: int) -> WalReport:

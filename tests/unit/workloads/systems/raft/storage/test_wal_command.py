@@ -209,6 +209,46 @@ def test_a_member_that_writes_at_the_moment_is_never_called_broken(tmp_path: Pat
     assert states.count("ok") >= 55
 
 
+class CompactingWhileRead(RealFiles):
+    """Lets the member take a snapshot and drop segments each time the log is listed, so many times."""
+
+    def __init__(self, data_dir: Path, times: int) -> None:
+        self.storage, self.times, self.index = write(data_dir), times, 40
+
+    def listdir(self, path: Path) -> list[str]:
+        names = super().listdir(path)
+        if path.name == "wal" and self.times > 0:
+            self.times -= 1
+            for _ in range(10):
+                self.index += 1
+                self.storage.add_entries([Entry(self.index, 3, b"x" * 900)])
+                self.storage.start_sync(Now(), lambda: None)
+            writer = self.storage.open_snapshot_writer()
+            writer.write(b"state")
+            meta = writer.finish(SnapshotMeta(self.index, 3, BOOTSTRAP))
+            self.storage.compact(meta, self.index, Now(), lambda: None)
+        return names
+
+
+def test_a_log_is_read_again_while_its_member_drops_segments(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(inspection, "PAUSE_S", 0)
+    files = CompactingWhileRead(tmp_path, times=10)
+    report = inspect_directory(files, tmp_path / "demo-0")
+    files.storage.close()
+    assert (report.state, report.snapshot_index) == ("ok", 140)
+
+
+def test_a_log_that_changes_during_every_read_gets_no_verdict(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(inspection, "PAUSE_S", 0)
+    files = CompactingWhileRead(tmp_path, times=1000)
+    monkeypatch.setattr("faultlab.runtime.files.RealFiles", lambda: files)
+    error = call("verify", tmp_path).exception
+    files.storage.close()
+    assert isinstance(error, CliError)
+    assert error.code == 75
+    assert "stop the member" in str(error)
+
+
 def test_the_program_itself_takes_the_command(tmp_path: Path) -> None:
     write(tmp_path, 3).close()
     program = [sys.executable, "-c", "from faultlab_cli.main import main; main()"]
