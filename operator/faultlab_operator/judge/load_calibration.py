@@ -47,7 +47,7 @@ def calibration_notes(
 ) -> tuple[str, ...]:
     """Returns notes on how a slow machine affected the numbers; empty if it kept up.
 
-    `steady` is the last stretch before the first fault.
+    `steady` is the last stretch before the first fault or change of a system.
     """
     remarks = []
     wanted = arrival.operations_per_second

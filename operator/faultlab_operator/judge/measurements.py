@@ -18,6 +18,7 @@ from faultlab_operator.judge.windows import (
     FaultWindow,
     deferred_writes,
     fault_windows,
+    first_system_change_ns,
     load_changes,
     steady_window,
 )
@@ -90,7 +91,7 @@ def measure(run: RecordedRun) -> Measurements:
         faults=faults,
         injected_ns=min((wall_ns(fault.onset) for fault in record.faults if fault.onset), default=None),
         load_changes=changes,
-        baseline=steady_window(faults, run.operations, changes),
+        baseline=steady_window(faults, run.operations, changes, first_system_change_ns(record)),
         gap_ns=first_gap_ns(record, run.history),
         lasting=without(run.operations, useless_writes),
         durability=DurabilityChecks(run, [fault.window for fault in faults]),

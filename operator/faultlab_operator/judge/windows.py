@@ -9,8 +9,9 @@ from faultlab.contract.load import LoadChange
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation
 from faultlab.history.table import StoredHistory
-from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, wall_ns
 from faultlab_operator.judge.availability import Window, invoked_within
+from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord
 
 STEADY_NS = 5 * NS_PER_S
@@ -67,15 +68,29 @@ def load_end(changes: Iterable[LoadChange]) -> LoadChange | None:
     return next((change for change in changes if change.what == "ended"), None)
 
 
+def first_system_change_ns(record: RunRecord) -> int | None:
+    """When the first of the scenario's `changes` was due; None if the run did not get to one."""
+    delays_ms = [Duration(change.at).ms for change in record.scenario_spec.changes]
+    timeline = next((phase for phase in record.phases if phase.name == "Fault"), None)
+    if not delays_ms or timeline is None or record.load_started_at is None:
+        return None
+    return history_ns(record, timeline.started_at) + round(min(delays_ms) * NS_PER_MS)
+
+
 def steady_window(
-    windows: Sequence[FaultWindow], operations: Sequence[Operation], changes: Sequence[LoadChange] = ()
+    windows: Sequence[FaultWindow],
+    operations: Sequence[Operation],
+    changes: Sequence[LoadChange] = (),
+    system_changed_ns: int | None = None,
 ) -> Window:
-    """The last seconds in which the load ran undisturbed: those before the first fault, at its last rate.
-    What is read after the last write is no load."""
+    """The last seconds in which the load ran undisturbed, at its last rate: those before the first fault or
+    change of a system. What is read after the last write is no load."""
     if not operations:
         return Window(0, 0)
     last = next((each for each in reversed(operations) if each.is_write), operations[-1])
     end = windows[0].window.start_ns if windows else last.start
+    if system_changed_ns is not None:
+        end = min(end, system_changed_ns)
     settled = [change.time_ns + NS_PER_S for change in changes if change.by == "lab"]
     # If the load was lowered at the last moment, only the seconds before that are available.
     start = max([operations[0].start, *(moment for moment in settled if moment <= end - NS_PER_S)])

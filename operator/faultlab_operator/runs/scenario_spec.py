@@ -91,6 +91,10 @@ class _Fault(msgspec.Struct, frozen=True):
     spec: _FaultSpec = _FaultSpec()
 
 
+class ChangeEntry(msgspec.Struct, frozen=True):
+    at: str = "0s"
+
+
 class TimelineEntry(msgspec.Struct, frozen=True):
     fault: _Fault = _Fault()
     idle_target: bool = msgspec.field(default=False, name="idleTarget")
@@ -141,7 +145,7 @@ class RecordedSpec(msgspec.Struct, frozen=True, rename="camel"):
     warm_up: WarmUp = WarmUp()
     timeline: tuple[TimelineEntry, ...] = ()
     nemesis: _Spec | None = None
-    changes: tuple[_Spec, ...] = ()
+    changes: tuple[ChangeEntry, ...] = ()
     expect: tuple[ExpectEntry, ...] = ()
     failures: tuple[str, ...] = ()
     request_timeout: str | None = None

@@ -18,7 +18,13 @@ from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.story.narrative import narrate
 from faultlab_operator.judge.subjects.contract import Description
 from faultlab_operator.judge.validity import warm_up_shortfalls
-from faultlab_operator.judge.windows import FaultWindow, history_ns, load_end, steady_window
+from faultlab_operator.judge.windows import (
+    FaultWindow,
+    first_system_change_ns,
+    history_ns,
+    load_end,
+    steady_window,
+)
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.systems.contract import ReportSection
@@ -46,7 +52,9 @@ class Store:
         """The load may have been too slow, too light, or not at every side of a cut."""
         measured, record = self._measured, self._record
         faults = self._faults_under_load()
-        baseline = steady_window(faults, self._operations, measured.load_changes)
+        baseline = steady_window(
+            faults, self._operations, measured.load_changes, first_system_change_ns(record)
+        )
         reasons = warm_up_shortfalls(measured)
         arrival = record.scenario_spec.load.steady_arrival
         if slow := too_slow(arrival, self._operations, baseline, record.load_profile.late_ms):

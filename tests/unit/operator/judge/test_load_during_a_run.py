@@ -175,6 +175,21 @@ def test_answers_that_are_always_late_do_not_pass_without_a_word(
     assert any("too slow to prove anything" in reason for reason in result.reasons) == (late_ms == 900)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("slow_from_s", "blamed"), [(6, False), (0, True)])
+def test_the_machine_is_not_blamed_for_answers_that_a_change_of_the_system_made_late(
+    tmp_path: Path, slow_from_s: int, blamed: bool
+) -> None:
+    made = sample()  # Its timeline starts at 5 s.
+    changes = [{"at": "3s", "spec": {"replicas": 5}}, {"at": "1s", "spec": {"replicas": 5}}]
+    made.change(spec={**constant(400), "changes": changes})
+    for event in made.history:
+        if event.intended is not None and event.intended > slow_from_s * S + 900 * MS:
+            event.intended -= 900 * MS
+    reasons = judged(made, tmp_path).reasons
+    assert any("too slow to prove anything" in reason for reason in reasons) == blamed
+
+
 def test_a_closed_loop_with_long_queues_is_reported_and_counts(tmp_path: Path) -> None:
     made = sample()
     for event in made.history:
