@@ -48,7 +48,7 @@ def _assert_lesson_comes_first(verdict: dict[str, Any]) -> None:
     for check in shown:
         damage = check["damage"]
         # The size of this damage is the availability that was left, so an outage has size zero.
-        is_outage = check["check"] == "availability" and "availability was 0%" in damage["clause"]
+        is_outage = check["check"] == "availability" and any(each["value"] == 0 for each in check["figures"])
         assert damage["size"] > 0 or (is_outage and damage["size"] == 0), f"{check['name']} has no size"
         assert re.search(r"\d|\b(once|twice)\b", damage["clause"]), f"no size in {damage['clause']!r}"
         assert damage["clause"] in lesson["happened"]
