@@ -104,8 +104,8 @@ def _pod(hold: str) -> str:
     return hold.split("/")[0]
 
 
-def _unless_zero(count: int) -> str | None:
-    return str(count) if count else None
+def _unless_zero(count: int) -> int | None:
+    return count or None
 
 
 @rule(
@@ -117,7 +117,7 @@ def _totals(run: Run, match: re.Match[str]) -> Rows:
     late = Counter(outcome for *_, outcome in lock.reported("StaleWrite"))
     counts = map(_unless_zero, (len(lock.reported("Overlap")), late["accepted"], late["refused"]))
     longest = max(wait.end - wait.start for wait in lock.waits())
-    yield str(len(lock.got)), *counts, lock.percent_available(), moment(longest)
+    yield len(lock.got), *counts, lock.percent_available(), moment(longest)
 
 
 @rule(
@@ -185,7 +185,7 @@ def _long_wait(run: Run, match: re.Match[str]) -> Rows:
     lock = _lock_of(run, match)
     for wait in (wait for wait in lock.waits() if wait.end - wait.start > SECOND):
         others = Counter(_pod(hold) for hold, time in lock.got.items() if wait.start < time < wait.end)
-        grants = [str(word) for pair in others.most_common() for word in pair]
+        grants = [word for pair in others.most_common() for word in pair]
         outcome = "got" if wait.granted else "was still without"
         yield moment(wait.end), wait.pod, outcome, moment(wait.end - wait.start), *[*grants, *[None] * 4][:4]
 

@@ -217,7 +217,7 @@ def _happened(holds: Mapping[str, Hold], waits: Sequence[Wait], events: Sequence
     accepted, refused = late.count(True), late.count(False)
     sentences = [
         counted(len(holds), "hold"),
-        f"{shared} while somebody else still held it" if shared else "",
+        f"{shared:,} while somebody else still held it" if shared else "",
         f"{counted(accepted, 'late write')} accepted" if accepted else "",
         f"{counted(refused, 'late write')} refused" if refused else "",
         f"available {100 * availability(holds, waits):.0f} % of the time",
