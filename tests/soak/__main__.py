@@ -91,7 +91,9 @@ def report(ledger: Ledger, chosen: list[str]) -> bool:
     file.write_text(table.document(parts))
     failed = [row for name in chosen for row in parts[name] or () if row.failed]
     if failed:
-        print("", *table.details(failed), f"\nTheir output is in {ledger.folder / 'failures'}", sep="\n")
+        print("", *table.details(failed), sep="\n")
+        if (outputs := ledger.folder / "failures").exists():
+            print(f"\nTheir output is in {outputs}")
     print("", *table.totals(parts), f"\nEach test has a row in {file}", sep="\n")
     return not failed
 
@@ -100,6 +102,8 @@ def main(words: list[str]) -> int:
     arguments = parse(words)
     ledger = Ledger(arguments.ledger.resolve())
     if arguments.table:
+        if not any(ledger.plan(name) or ledger.entries(name) for name in PARTS):
+            raise ValueError(f"there is no ledger in {ledger.folder}: `make soak` starts one")
         return 0 if report(ledger, arguments.parts or list(PARTS)) else 1
     chosen = arguments.parts or [name for name, part in PARTS.items() if not part.needs_cluster]
     commit = current_commit()

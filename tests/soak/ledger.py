@@ -3,9 +3,12 @@
 Every pytest session appends to a file of its own, so the ledgers of several machines are merged by copying.
 """
 
+import codecs
 import os
 import secrets
 from collections import defaultdict
+from collections.abc import Iterator
+from itertools import takewhile
 from pathlib import Path
 
 import msgspec
@@ -54,16 +57,12 @@ class Ledger:
             file.write(msgspec.json.encode(entry) + b"\n")
 
     def entries(self, part: str) -> dict[str, list[Entry]]:
-        """The runs of each test, oldest first. A line that a crash cut short is a run that did not end."""
-        entries = []
-        for file in self.folder.glob(f"{part}-*.ndjson"):
-            *whole_lines, _ = file.read_bytes().split(b"\n")
-            try:
-                entries += [msgspec.json.decode(line, type=Entry) for line in whole_lines]
-            except msgspec.DecodeError as error:
-                raise ValueError(f"{file} is not a ledger of the soak: {error}") from None
+        """The runs of each test, oldest first. A run that was copied twice is one run."""
+        entries: list[Entry] = []
+        for file in sorted(self.folder.rglob(f"{part}-*.ndjson")):
+            entries += _entries_in(file)
         by_test = defaultdict(list)
-        for entry in sorted(entries, key=lambda each: each.ended_at):
+        for entry in sorted(dict.fromkeys(entries), key=lambda each: each.ended_at):
             by_test[entry.test].append(entry)
         return dict(by_test)
 
@@ -83,13 +82,26 @@ class Ledger:
             raise ValueError(f"{file} is not a plan of the soak: {error}") from None
 
 
+def _entries_in(file: Path) -> Iterator[Entry]:
+    lines = file.read_bytes().removeprefix(codecs.BOM_UTF8).split(b"\n")
+    for number, line in enumerate(lines, start=1):
+        try:
+            yield msgspec.json.decode(line, type=Entry)
+        except msgspec.DecodeError as error:
+            # What follows the last newline is nothing, or a run whose record a crash cut short.
+            if number < len(lines):
+                raise ValueError(f"{file} is not a ledger of the soak: line {number}: {error}") from None
+
+
 def runs_that_count(entries: list[Entry], commit: str) -> list[Entry]:
     """Which of a test's runs still say something about the code at `commit`.
 
     A failure is never retried on the same code. On other code, which may have the repair, the test starts
-    from nothing: its passes before the repair no longer count either.
+    from nothing: its passes before the repair no longer count either. A commit that had run before the
+    failure is no repair, as when one of several machines has an older checkout.
     """
-    broken = {entry.commit for entry in entries if entry.failed and entry.commit != commit}
+    earlier = takewhile(lambda entry: entry.commit != commit, entries)
+    broken = {entry.commit for entry in earlier if entry.failed}
     counted: list[Entry] = []
     for entry in entries:
         if entry.commit in broken:

@@ -31,18 +31,24 @@ class Row:
 
 def rows_of(ledger: Ledger, part: str) -> list[Row] | None:
     """None if the part was never begun. A failure stays in its row until the test has run on other code."""
-    plan = ledger.plan(part)
+    plan, entries = ledger.plan(part), ledger.entries(part)
     if plan is None:
+        if entries:
+            raise ValueError(
+                f"{ledger.folder / part}.json is missing: it lists the tests that {part} must run"
+            )
         return None
-    entries = ledger.entries(part)
     rows = []
-    for test in sorted(plan.tests):
+    for test in sorted({*plan.tests, *entries}):
         seen = entries.get(test, [])
         ran = [entry for entry in seen if not entry.skipped]
         runs = runs_that_count(ran, ran[-1].commit) if ran else []
         failed_before = sorted({entry.commit for entry in ran if entry.failed and entry not in runs})
         skipped = bool(seen) and not ran
-        rows.append(Row(test, runs, failed_before, 0 if skipped else max(0, plan.runs - len(runs)), skipped))
+        row = Row(test, runs, failed_before, 0 if skipped else max(0, plan.runs - len(runs)), skipped)
+        # The plan is that of the last session, which may have selected fewer tests.
+        if test in plan.tests or row.failed:
+            rows.append(row)
     return rows
 
 

@@ -39,3 +39,31 @@ def test_a_skip_is_no_run_and_hides_no_failure(tmp_path: Path) -> None:
     ledger.add(entry("Fail", second=1))
     ledger.add(entry(SKIPPED, "b", second=2))
     assert [(row.skipped, row.failed) for row in rows_of(ledger, "part")] == [(False, True)]
+
+
+def test_a_last_line_that_is_whole_counts_without_its_newline(tmp_path: Path) -> None:
+    Ledger(tmp_path).add(entry("Fail"))
+    (file,) = tmp_path.iterdir()
+    file.write_bytes(file.read_bytes().rstrip())
+    assert Ledger(tmp_path).entries("part") == {"test": [entry("Fail")]}
+
+
+def test_merged_ledgers_count_each_run_once_wherever_it_was_copied(tmp_path: Path) -> None:
+    Ledger(tmp_path).add(entry(PASSED))
+    Ledger(tmp_path / "other").add(entry(PASSED))
+    Ledger(tmp_path / "other").add(entry("Fail", second=1))
+    assert Ledger(tmp_path).entries("part") == {"test": [entry(PASSED), entry("Fail", second=1)]}
+
+
+def test_a_commit_that_ran_before_a_failure_cannot_be_its_repair() -> None:
+    runs = [entry(PASSED, "old"), entry("Fail", "new", 1), entry(PASSED, "old", 2)]
+    assert runs_that_count(runs, "old") == runs
+
+
+def test_a_failure_shows_though_the_plan_lacks_its_test(tmp_path: Path) -> None:
+    ledger = Ledger(tmp_path)
+    ledger.add(entry("Fail"))
+    with pytest.raises(ValueError, match=r"part\.json is missing"):
+        rows_of(ledger, "part")
+    ledger.write_plan(Plan("part", 1, ["another"]))
+    assert [(row.test, row.failed) for row in rows_of(ledger, "part")] == [("another", False), ("test", True)]

@@ -119,3 +119,9 @@ def test_bad_arguments_are_refused(few: Soak, words: str, capsys: pytest.Capture
     with pytest.raises(SystemExit, match="2"):
         few.run(*words.split())
     assert "error: " in capsys.readouterr().err
+
+
+def test_the_table_of_a_folder_without_a_ledger_is_an_error(few: Soak) -> None:
+    with pytest.raises(ValueError, match="there is no ledger in"):
+        few.run("--table")
+    assert not (few.folder / "ledger").exists()
