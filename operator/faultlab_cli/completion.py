@@ -76,7 +76,7 @@ def _named(kind: str, ctx: typer.Context, incomplete: str) -> list[str]:
     try:
         kube = existing(None, None, None)
         path = kube.resource(kind).path(given.get("namespace") or kube.namespace)
-        found = [item["metadata"]["name"] for item in kube.get(path)["items"]]
+        found = [item["metadata"]["name"] for item in kube.items(path)]
     except CliError:
         return []
     return [name for name in found if name.startswith(incomplete)]

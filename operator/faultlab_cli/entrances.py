@@ -39,7 +39,7 @@ class Entrances:
         Raises CliError if the system or the member is not there, or needs another client.
         """
         path = f"/api/v1/namespaces/{self._namespace}/pods"
-        found = self._kube.get(path, params={"labelSelector": f"{SYSTEM_NAME}={self._name}"})["items"]
+        found = self._kube.items(path, params={"labelSelector": f"{SYSTEM_NAME}={self._name}"})
         # A load's pod has the label of its system too, also of one that is not the lab's.
         if not any(map(_listener, found)):
             raise self._not_the_labs_own(member)

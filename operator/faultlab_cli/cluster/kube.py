@@ -117,6 +117,13 @@ class Kube:
         except ValueError as error:
             raise CliError(f"{self.origin} did not answer {path} with JSON: is it an API server?") from error
 
+    def items(self, path: str, **options: Any) -> list[Document]:
+        """The objects of the list at the path."""
+        answer = self.get(path, **options)
+        if not isinstance(answer, dict) or "items" not in answer:
+            raise CliError(f"{self.origin} did not answer {path} with a list: is it an API server?")
+        return list(answer["items"] or ())
+
     def find(self, path: str) -> Document | None:
         """The object at the path, or None where there is none."""
         try:

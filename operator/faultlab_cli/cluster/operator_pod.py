@@ -243,8 +243,7 @@ class OperatorPod:
         return _Observation(None, where, f". {INSTALL}", hopeless=True)
 
     def _pods(self, path: str) -> list[Document]:
-        found: list[Document] = self._kube.get(path, params={"labelSelector": SELECTOR})["items"]
-        return found
+        return self._kube.items(path, params={"labelSelector": SELECTOR})
 
 
 def _is_passing(error: ApiError) -> bool:

@@ -191,7 +191,7 @@ def _events(kube: Kube, resource: Resource, document: Document, namespace: str) 
     selector = f"involvedObject.name={document['metadata']['name']},involvedObject.kind={resource.kind}"
     if "uid" in document["metadata"]:  # not those of an earlier object of this name
         selector += f",involvedObject.uid={document['metadata']['uid']}"
-    events = kube.get(f"/api/v1/namespaces/{namespace}/events", params={"fieldSelector": selector})["items"]
+    events = kube.items(f"/api/v1/namespaces/{namespace}/events", params={"fieldSelector": selector})
     return sorted(events, key=_when)[-20:]
 
 

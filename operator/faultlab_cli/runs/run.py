@@ -261,9 +261,9 @@ class RunningScenario:
         """Whether pods are left, of these systems or of the scenario's own StatefulSets and Deployments."""
         wanted = {(system["kind"], system["metadata"]["name"]) for system in systems}
         path = f"/api/v1/namespaces/{self._namespace}/pods"
-        if self._kube.get(path, params={"labelSelector": f"{SCENARIO}={self.name}"})["items"]:
+        if self._kube.items(path, params={"labelSelector": f"{SCENARIO}={self.name}"}):
             return True
-        pods = self._kube.get(path, params={"labelSelector": SYSTEM_NAME})["items"]
+        pods = self._kube.items(path, params={"labelSelector": SYSTEM_NAME})
         labels = [pod["metadata"]["labels"] for pod in pods]
         return any((each.get(SYSTEM_KIND), each.get(SYSTEM_NAME)) in wanted for each in labels)
 

@@ -92,7 +92,7 @@ def read_inventory(kube: Kube, namespace: str, *, has_one_user: bool = False) ->
     objects, forbidden = [], []
     for kind, path in (_NEEDED | _HELPFUL).items():
         try:
-            items = kube.get(path.format(f"namespaces/{namespace}"))["items"]
+            items = kube.items(path.format(f"namespaces/{namespace}"))
         except ApiError as error:
             if kind in _NEEDED or error.http_status not in (403, 404):
                 raise

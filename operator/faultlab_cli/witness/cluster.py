@@ -176,4 +176,4 @@ class Cluster(ExitStack):
     ) -> list[Document]:
         selectors = {"labelSelector": labels, "fieldSelector": fields}
         params = {name: ",".join(map("=".join, some.items())) for name, some in selectors.items() if some}
-        return list(self._kube.get(self._kube.resource(plural).path(namespace), params=params)["items"])
+        return self._kube.items(self._kube.resource(plural).path(namespace), params=params)

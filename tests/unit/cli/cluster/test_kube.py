@@ -122,5 +122,12 @@ def test_a_server_that_is_not_there_is_a_sentence_not_a_traceback() -> None:
         Kube(client, "default").get("/api/v1")
 
 
+@pytest.mark.parametrize("answer", [{}, [], "ok"])
+def test_json_that_is_no_list_of_objects_is_a_sentence_too(answer: object) -> None:
+    transport = httpx.MockTransport(lambda _: httpx.Response(200, json=answer))
+    with pytest.raises(CliError, match="is it an API server"):
+        Kube(httpx.Client(transport=transport, base_url="https://test"), "default").items("/api/v1/pods")
+
+
 def test_a_pods_port_is_reached_through_the_api_server() -> None:
     assert pod_proxy("ns", "demo-load", 8089, "/x") == "/api/v1/namespaces/ns/pods/demo-load:8089/proxy/x"
