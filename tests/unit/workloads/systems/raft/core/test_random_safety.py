@@ -7,6 +7,7 @@ the members change too, snapshots are taken and sent, and the leadership is hand
 
 import random
 from collections import Counter
+from collections.abc import Iterator
 
 import pytest
 
@@ -46,7 +47,7 @@ def live(seed: int, steps: int = 150) -> Cluster:
         check_quorum=rng.random() < 0.5,
         **settings(rng),  # type: ignore[arg-type]
     )
-    for step in range(steps):
+    for step in until_busy(cluster, steps):
         work(cluster, rng, step)
         disturb(cluster, rng)
     heal(cluster)
@@ -68,12 +69,20 @@ def live_with_changes(seed: int, steps: int = 200) -> Cluster:
     )
     for name in JOINERS:
         cluster.add_host(name)
-    for step in range(steps):
+    for step in until_busy(cluster, steps):
         work(cluster, rng, step)
         disturb(cluster, rng)
         change(cluster, rng)
     heal(cluster)
     return cluster
+
+
+def until_busy(cluster: Cluster, steps: int) -> Iterator[int]:
+    """So many steps, and more while little is committed: a few seeds draw an outage that lasts throughout."""
+    for step in range(5 * steps):
+        if step >= steps and len(cluster.chosen) > 20:
+            return
+        yield step
 
 
 def work(cluster: Cluster, rng: random.Random, step: int) -> None:
