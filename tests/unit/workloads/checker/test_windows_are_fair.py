@@ -22,8 +22,9 @@ pytestmark = pytest.mark.slow
 
 
 def listed(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
-    """A list as the lab's load records it."""
-    return string(state, "get" if f == "read" else f, argument)
+    """A list as the lab's load records it: an empty one is read as null."""
+    state, answer, succeeded = string(state, "get" if f == "read" else f, argument)
+    return state, answer or None, succeeded
 
 
 def counted(state: Any, f: str, argument: Any) -> tuple[Any, Any, bool]:
