@@ -83,13 +83,15 @@ class Ledger:
 
 
 def _entries_in(file: Path) -> Iterator[Entry]:
-    lines = file.read_bytes().removeprefix(codecs.BOM_UTF8).split(b"\n")
+    lines = file.read_bytes().removeprefix(codecs.BOM_UTF8).splitlines(keepends=True)
     for number, line in enumerate(lines, start=1):
+        if line.isspace():
+            continue
         try:
             yield msgspec.json.decode(line, type=Entry)
         except msgspec.DecodeError as error:
-            # What follows the last newline is nothing, or a run whose record a crash cut short.
-            if number < len(lines):
+            # A line without its end is a run whose record a crash cut short.
+            if line.endswith((b"\n", b"\r")):
                 raise ValueError(f"{file} is not a ledger of the soak: line {number}: {error}") from None
 
 

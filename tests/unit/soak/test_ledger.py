@@ -18,6 +18,17 @@ def test_a_line_that_was_cut_short_is_a_run_that_did_not_end(tmp_path: Path) -> 
     assert Ledger(tmp_path).entries("part") == {"test": [entry(PASSED), entry(PASSED, second=1)]}
 
 
+@pytest.mark.parametrize("line_end", [b"\r\n", b"\r", b"\n\n", b"\n \n"])
+def test_no_run_is_lost_to_line_ends_or_blank_lines(tmp_path: Path, line_end: bytes) -> None:
+    runs = [entry("Fail"), entry(PASSED, second=1)]
+    ledger = Ledger(tmp_path)
+    for run in runs:
+        ledger.add(run)
+    (file,) = tmp_path.iterdir()
+    file.write_bytes(file.read_bytes().replace(b"\n", line_end))
+    assert ledger.entries("part") == {"test": runs}
+
+
 def test_a_damaged_ledger_is_named(tmp_path: Path) -> None:
     (tmp_path / "part-1.ndjson").write_text("<<<<<<< HEAD\n")
     with pytest.raises(ValueError, match=r"part-1\.ndjson is not a ledger"):
