@@ -41,6 +41,7 @@ def timeout_of(run: Run, call: Call) -> int:
     return nanoseconds(_spec(run)["requestTimeout"])
 
 
+@lru_cache  # It is asked for the timeout of every request.
 def nanoseconds(text: str) -> int:
     """Of a duration in a scenario."""
     return round(sum(float(number) * UNITS[unit] for number, unit in re.findall(r"([\d.]+)(ms|s|m)", text)))

@@ -18,9 +18,10 @@ from faultlab_embedded.store.registry import Registry
 from faultlab_kube.kubeconfig import Chosen
 from faultlab_operator.api.generate import load_crds
 from faultlab_operator.core import Cache, Key, Settings, SystemClock, WorkQueue
-from faultlab_operator.kinds import CUSTOM_RESOURCES, RESOURCES, WATCHED
+from faultlab_operator.kinds import CUSTOM_RESOURCES, RESOURCES
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection
+from faultlab_operator.kube.resources import WATCHED_BUILT_IN
 from faultlab_operator.loads.reconciler import LoadTestReconciler
 from faultlab_operator.members import LoadsHub, MembersHub
 from faultlab_operator.services import Services
@@ -189,8 +190,9 @@ async def running_lab(
             queue.wake(woken)
 
     cache.listen(changed)
+    kinds = [*SYSTEMS, "LoadTest"]
     async with (
-        serving() as (registry, address),
+        serving(kinds) as (registry, address),
         client(address, cache) as kube,
         aiohttp.ClientSession() as http,
     ):
@@ -207,7 +209,7 @@ async def running_lab(
             asyncio.create_task(queue.run(reconcilers)),
             *(asyncio.create_task(system.run()) for system in systems.values()),
             asyncio.create_task(_make_pods(lab, [member.address for member in members])),
-            *(asyncio.create_task(_pump(registry, kind, cache)) for kind in WATCHED),
+            *(asyncio.create_task(_pump(registry, kind, cache)) for kind in (*kinds, *WATCHED_BUILT_IN)),
         ]
         try:
             yield lab

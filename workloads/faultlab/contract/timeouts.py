@@ -26,6 +26,8 @@ class Timeouts(msgspec.Struct, frozen=True, rename="camel"):
 
     def entry_for(self, key: str) -> str | None:
         """The most exact entry of `endpoints_ms` for a request's type and name, such as `GET /cart?id=1`."""
+        if not self.endpoints_ms:
+            return None
         path = key.partition("?")[0]
         for form in (key, route_of(key), path, route_of(path)):
             for name in (form, form.partition(" ")[2]):
