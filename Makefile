@@ -17,6 +17,9 @@ KIND_CLUSTER ?= faultlab
 KIND_TESTS ?= e2e or kind or parity
 ARM64 ?=
 
+# Tests start Python many times, and without its caches each start compiles the same modules again.
+unexport PYTHONDONTWRITEBYTECODE
+
 .DEFAULT_GOAL := help
 .PHONY: help install images servers demo quick test unit sim parity e2e extended test-root test-arm64 soak soak-table lint format types generate lock \
   benchmarks clean docs pictures dist recordings page page-check parity-record parity-record-kubelet golden kind-up kind-load test-kind \
@@ -42,10 +45,9 @@ servers: install
 demo: $(VENV)/.runs ## Cut the leader off, watch it fail over, read the verdict (SCENARIO=NAME or FILE for another one)
 	@$(BIN)/faultlab run $(SCENARIO) $(if $(OUT),--out $(OUT)) $(if $(filter no,$(OPEN)),--no-open)
 
-# Python's caches are what makes the second run quick, also where the environment turns them off.
 quick: install ## Lint, types and the unit tests that are not marked slow: for each commit
 	@$(MAKE) --no-print-directory lint types
-	PYTHONDONTWRITEBYTECODE= $(BIN)/pytest -q -n 2 --dist worksteal -m "not (slow or soak or e2e or extended)" tests/unit
+	$(BIN)/pytest -q -n 2 --dist worksteal -m "not (slow or soak or e2e or extended)" tests/unit
 
 # The simulations run in virtual time, so they can make do with the CPU time that the other tests leave.
 test: install ## Units, simulations and end-to-end tests
