@@ -10,7 +10,11 @@ GROUP = "parity.example.dev"
 
 def pod_spec(**more: Any) -> Object:
     """A pod that no scheduler takes, in a cluster either, and without the account's token, whose volume has a
-    generated name."""
+    generated name.
+
+    Such a pod must have ended before a finalizer holds it. Otherwise Kubernetes' pod garbage collector marks
+    it Failed, at any moment within 20 s.
+    """
     return {
         "schedulerName": "nobody",
         "automountServiceAccountToken": False,

@@ -123,6 +123,7 @@ GRACE = talk(
     delete("pods/a?gracePeriodSeconds=5"),
     get("pods/a"),
     post("pods", {"metadata": {"name": "b", "finalizers": [KEPT]}, "spec": pod_spec()}),
+    merge_patch("pods/b/status", {"status": {"phase": "Succeeded"}}),  # See pod_spec.
     delete("pods/b"),
     get("pods/b"),
     merge_patch("pods/b", {"metadata": {"finalizers": None}}),

@@ -239,13 +239,12 @@ AGAIN = talk(
     get("pods/web-1", until={"code": 200}),
     _shows(replicas=2, currentReplicas=2, updatedReplicas=2),
     merge_patch("pods/web-0", {"metadata": {"finalizers": [KEPT]}}),
-    delete("pods/web-0"),
+    # The controller deletes a pod that has failed. See pod_spec for why it is not deleted while Pending.
+    strategic_patch("pods/web-0/status", {"status": {"phase": "Failed"}}),
     get("pods/web-0", until=going),
     _shows(replicas=2, currentReplicas=1),
     merge_patch("pods/web-0", {"metadata": {"finalizers": None}}),
-    get("pods/web-0", until={"code": 200, "metadata.deletionTimestamp": None}),
-    strategic_patch("pods/web-0/status", {"status": {"phase": "Failed"}}),
-    get("pods/web-0", until={"code": 200, "status.phase": "Pending"}),
+    get("pods/web-0", until={"code": 200, "metadata.deletionTimestamp": None, "status.phase": "Pending"}),
     _claims(2),
 )
 ADOPTION = talk(
