@@ -16,6 +16,7 @@ import msgspec
 import pytest
 
 from tests.soak import table
+from tests.soak.commits import current_commit
 from tests.soak.ledger import Ledger
 from tests.soak.parts import PARTS, Part
 from tests.soak.plugin import Round
@@ -48,14 +49,6 @@ def _run_round(part: Part, this: Round, more_arguments: list[str]) -> None:
         shutil.rmtree(files, ignore_errors=True)
     if code not in RAN_TO_ITS_END:
         raise SystemExit(f"pytest ended with code {code}. The same command resumes the soak.")
-
-
-def current_commit() -> str:
-    describe = ["git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"]
-    try:
-        return subprocess.check_output(describe, cwd=ROOT, text=True, stderr=subprocess.DEVNULL).strip()
-    except (OSError, subprocess.CalledProcessError):
-        return "unknown"
 
 
 def shard_argument(text: str) -> tuple[int, int]:

@@ -13,6 +13,8 @@ from pathlib import Path
 
 import msgspec
 
+from tests.soak.commits import is_older
+
 PASSED = "passed"
 FAILED = "failed"
 SKIPPED = "skipped"
@@ -99,11 +101,11 @@ def runs_that_count(entries: list[Entry], commit: str) -> list[Entry]:
     """Which of a test's runs still say something about the code at `commit`.
 
     A failure is never retried on the same code. On other code, which may have the repair, the test starts
-    from nothing: its passes before the repair no longer count either. A commit that had run before the
-    failure is no repair, as when one of several machines has an older checkout.
+    from nothing: its passes before the repair no longer count either. An older commit is no repair, as when
+    one of several machines has an old checkout. Older means an ancestor, or one that ran before the failure.
     """
     earlier = takewhile(lambda entry: entry.commit != commit, entries)
-    broken = {entry.commit for entry in earlier if entry.failed}
+    broken = {entry.commit for entry in earlier if entry.failed and not is_older(commit, entry.commit)}
     counted: list[Entry] = []
     for entry in entries:
         if entry.commit in broken:

@@ -1,7 +1,9 @@
+import subprocess
 from pathlib import Path
 
 import pytest
 
+from tests.soak import commits
 from tests.soak.ledger import PASSED, SKIPPED, Entry, Ledger, Plan, runs_that_count
 from tests.soak.table import rows_of
 
@@ -69,6 +71,23 @@ def test_merged_ledgers_count_each_run_once_wherever_it_was_copied(tmp_path: Pat
 def test_a_commit_that_ran_before_a_failure_cannot_be_its_repair() -> None:
     runs = [entry(PASSED, "old"), entry("Fail", "new", 1), entry(PASSED, "old", 2)]
     assert runs_that_count(runs, "old") == runs
+
+
+def test_only_a_later_commit_can_be_the_repair(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def new_commit() -> str:
+        author = ["-c", "user.name=tests", "-c", "user.email=tests@example.invalid"]
+        subprocess.run(["git", *author, "commit", "-qm.", "--allow-empty", "--no-gpg-sign"], check=True)
+        return commits.current_commit()
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(commits, "ROOT", tmp_path)
+    subprocess.run(["git", "init", "-q"], check=True)
+    older, broken, later = new_commit(), new_commit(), new_commit()
+    for failed_at in (broken, f"{broken}-dirty"):
+        runs = [entry("Fail", failed_at), entry(PASSED, older, 1)]
+        assert runs_that_count(runs, older) == runs
+        assert runs_that_count(runs, later) == runs[1:]
+    assert runs_that_count([entry("Fail", f"{broken}-dirty")], broken) == [], "the edit was undone"
 
 
 def test_a_failure_shows_though_the_plan_lacks_its_test(tmp_path: Path) -> None:
