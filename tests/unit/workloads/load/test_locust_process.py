@@ -70,9 +70,8 @@ def test_a_run_offers_its_rate_to_every_member_and_leaves_a_complete_history(
         config = _config(tmp_path, [first, second], workers=workers, arrival=arrival)
         with running(config, unused_tcp_port) as base:
             _wait_for(base, "running", at_least=400)
-            # A stall empties the window for a while.
-            status = wait_until(base, lambda status: status["window"]["operationsPerSecond"] > 200)
-            assert status["window"]["operationsPerSecond"] < 400
+            # A stall empties the window for a while, and catching up then overfills it.
+            wait_until(base, lambda status: 200 < status["window"]["operationsPerSecond"] < 400)
             assert b"Locust" in fetch(base)
             _look_at_the_tab(base)
             fetch(f"{base}/faultlab/finish", "POST")
@@ -85,6 +84,8 @@ def test_a_run_offers_its_rate_to_every_member_and_leaves_a_complete_history(
     assert kinds["invoke"] == kinds["ok"] + kinds["fail"] + kinds["info"]
     assert kinds["ok"] == status["ok"] == sum(status["latencies"])
     assert 0 < kinds["invoke"] - stats["num_requests"] < 40, "all but the final read"
+    seconds = (events[-1]["time"] - events[0]["time"]) / 1e9
+    assert stats["num_requests"] / seconds < 400, "over the whole run, catching up only makes up for a stall"
     assert stats["median_response_time"] < 1000
     assert {event["member"] for event in events} == {"m-0", "m-1"}
     assert [event["time"] for event in history] == sorted(event["time"] for event in history)
