@@ -221,7 +221,7 @@ class OperatorPod:
         path = f"/apis/apps/v1/namespaces/{self.lab_namespace}/deployments/{NAME}"
         deployment = _or_none(lambda: self._kube.find(path))
         if deployment is not None:
-            if deployment["spec"].get("replicas") == 0:
+            if deployment.get("spec", {}).get("replicas") == 0:
                 scale = f"{self._kube.kubectl} scale deploy/{NAME} -n {self.lab_namespace} --replicas=1"
                 return _Observation(
                     None, f"{where}: its Deployment is scaled to 0", f"; `{scale}`", hopeless=True

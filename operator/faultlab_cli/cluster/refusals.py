@@ -51,6 +51,9 @@ def refused(http_status: int, status: dict[str, Any], origin: str) -> str:
         )
     if http_status == 403 and (match := FORBIDDEN.search(message)):
         return _forbidden(match, origin)
+    if http_status in (403, 502, 504) and not status.get("reason"):
+        # Not Kubernetes' own answer. What a gateway says, such as "forbidden", explains nothing by itself.
+        return f"a request to {origin} failed with HTTP {http_status}: {message}"
     return with_fields(message)
 
 

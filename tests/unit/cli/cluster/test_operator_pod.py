@@ -72,6 +72,21 @@ def test_a_missing_permission_is_named_and_ends_it(cluster: Cluster, pod: Operat
         pod.get("/live")
 
 
+@pytest.mark.parametrize("code", [403, 502, 504])
+def test_a_gateways_refusal_names_the_cluster(cluster: Cluster, pod: OperatorPod, code: int) -> None:
+    cluster.answers["/api/v1/namespaces/faultlab-system/pods"] = httpx.Response(code, text="no")
+    with pytest.raises(ApiError) as raised:
+        pod.await_ready(pytest.fail)
+    assert str(raised.value) == f"a request to {cluster.kube().origin} failed with HTTP {code}: no"
+
+
+def test_a_deployment_without_a_spec_is_no_traceback(cluster: Cluster, pod: OperatorPod) -> None:
+    cluster.has_pods()
+    cluster.answers["/apis/apps/v1/namespaces/faultlab-system/deployments/faultlab-operator"] = {"items": []}
+    with pytest.raises(OperatorAway, match="no operator runs"):
+        pod.get("/live")
+
+
 WAITING = {
     "containerStatuses": [{"state": {"waiting": {"reason": "ImagePullBackOff", "message": "no such image"}}}]
 }
