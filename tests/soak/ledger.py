@@ -61,8 +61,8 @@ class Ledger:
     def entries(self, part: str) -> dict[str, list[Entry]]:
         """The runs of each test, oldest first. A run that was copied twice is one run."""
         entries: list[Entry] = []
-        for file in sorted(self.folder.rglob(f"{part}-*.ndjson")):
-            entries += _entries_in(file)
+        for file in sorted(self.folder.rglob("*.ndjson")):  # Whoever merges ledgers may rename the files.
+            entries += [entry for entry in _entries_in(file) if entry.part == part]
         by_test = defaultdict(list)
         for entry in sorted(dict.fromkeys(entries), key=lambda each: each.ended_at):
             by_test[entry.test].append(entry)

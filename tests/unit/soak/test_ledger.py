@@ -68,6 +68,14 @@ def test_merged_ledgers_count_each_run_once_wherever_it_was_copied(tmp_path: Pat
     assert Ledger(tmp_path).entries("part") == {"test": [entry(PASSED), entry("Fail", second=1)]}
 
 
+def test_a_file_that_was_renamed_in_a_merge_keeps_its_runs(tmp_path: Path) -> None:
+    Ledger(tmp_path).add(entry("Fail"))
+    (file,) = tmp_path.iterdir()
+    file.rename(tmp_path / "second-machine.ndjson")
+    assert Ledger(tmp_path).entries("part") == {"test": [entry("Fail")]}
+    assert Ledger(tmp_path).entries("second") == {}
+
+
 def test_a_commit_that_ran_before_a_failure_cannot_be_its_repair() -> None:
     runs = [entry(PASSED, "old"), entry("Fail", "new", 1), entry(PASSED, "old", 2)]
     assert runs_that_count(runs, "old") == runs
