@@ -51,6 +51,9 @@ spec:
                   - --oplogSize=64
                   - --setParameter=diagnosticDataCollectionEnabled=false
                   - --quiet
+                env:
+                  # The image's default turns on TCMalloc's per-CPU caches, with which MongoDB exits on Linux 6.19.
+                  - {name: GLIBC_TUNABLES, value: glibc.pthread.rseq=1}
                 ports:
                   - {name: client, containerPort: 27017}
                 readinessProbe:
