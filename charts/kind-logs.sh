@@ -58,7 +58,7 @@ collect_logs() {
   ask cluster/crds.txt get crds -o wide
   ask lab/objects.yaml get faultlab -A -o yaml
   ask lab/objects.txt get faultlab -A
-  keep helm/status.txt helm --kube-context "$CONTEXT" -n "$RELEASE_NAMESPACE" status "$RELEASE" --show-resources
+  keep helm/status.txt helm --kube-context "$CONTEXT" -n "$RELEASE_NAMESPACE" status "$RELEASE"
   keep helm/history.txt helm --kube-context "$CONTEXT" -n "$RELEASE_NAMESPACE" history "$RELEASE"
   keep helm/values.txt helm --kube-context "$CONTEXT" -n "$RELEASE_NAMESPACE" get values "$RELEASE" --all
   keep helm/manifest.yaml helm --kube-context "$CONTEXT" -n "$RELEASE_NAMESPACE" get manifest "$RELEASE"

@@ -4,6 +4,7 @@
 # From the environment:
 #   KIND_CLUSTER          the cluster's name                        faultlab
 #   KIND_NODE_IMAGE       the nodes' image                          the one that charts/kind.yaml names
+#   KIND_IGNORE_LIMITS    if set, low inotify limits only warn
 #   FAULTLAB_PAGES_PORT   this machine's port of the lab's pages    8080 (taken when the cluster is made)
 #   FAULTLAB_LOCUST_PORT  this machine's port of Locust's page      8089 (likewise)
 # Needs bash 3.2 or later, docker, kind, kubectl, helm. Every step may be run again; `up` goes on where it stopped.
@@ -11,7 +12,12 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 KIND_VERSION=v0.33.0
+# Earlier releases cannot read the configuration of the containerd in charts/kind.yaml's node image.
+MIN_KIND_VERSION=v0.32.0
 KUBECTL_VERSION=v1.34.11
+# All nodes share these limits. kind's known issues name the defaults of 128 and 8192 as too low.
+MIN_INOTIFY_INSTANCES=512
+MIN_INOTIFY_WATCHES=16384
 CLUSTER=${KIND_CLUSTER:-faultlab}
 CONTEXT=kind-$CLUSTER
 RELEASE=faultlab
@@ -127,6 +133,63 @@ need() {
   fi
 }
 
+# version_number TEXT: 32001 for "kind v0.32.1 go1.25"; nothing if the text has no version.
+version_number() {
+  if [[ $1 =~ ([0-9]+)\.([0-9]+)\.([0-9]+) ]]; then
+    say $((10#${BASH_REMATCH[1]} * 1000000 + 10#${BASH_REMATCH[2]} * 1000 + 10#${BASH_REMATCH[3]}))
+  fi
+}
+
+how_to_upgrade_kind() {
+  if [ "$(uname -s)" = Darwin ]; then say "brew upgrade kind"; else how_to_get kind; fi
+}
+
+# An old kind is only an error with our node image. The user's own image, or an existing cluster's, may be old too.
+check_kind_version() {
+  local version number problem
+  version=$(kind version 2>/dev/null | sed -n '1s/^kind \([^ ]*\).*/\1/p') || true
+  number=$(version_number "$version")
+  [ -n "$number" ] && [ "$number" -lt "$(version_number "$MIN_KIND_VERSION")" ] || return 0
+  problem="kind $version cannot load images into the default node image, which needs kind $MIN_KIND_VERSION or later"
+  if [ -n "${KIND_NODE_IMAGE:-}" ] || cluster_exists; then
+    say "warning: $problem; going on, since your nodes may have an older image" >&2
+    return
+  fi
+  fail "$problem" "  upgrade it:  $(how_to_upgrade_kind)" \
+    "  or use a node image from the release notes of your kind:  make kind-up KIND_NODE_IMAGE=kindest/node:TAG"
+}
+
+node_image() { say "${KIND_NODE_IMAGE:-$(sed -n 's/^ *image: //p' charts/kind.yaml | sed -n 1p)}"; }
+
+pull_node_image() { docker image inspect "$(node_image)" >/dev/null 2>&1 || docker pull "$(node_image)"; }
+
+# False on macOS, with Docker Desktop for Linux, and with a remote engine.
+docker_shares_kernel() { [ "$(docker info --format '{{.KernelVersion}}' 2>/dev/null)" = "$(uname -r)" ]; }
+
+# The limits that count are those of Docker's kernel. Limits that cannot be read are not checked.
+check_inotify_limits() {
+  local files=(/proc/sys/fs/inotify/max_user_instances /proc/sys/fs/inotify/max_user_watches)
+  local limits where sysctl instances watches settings='' problem
+  if docker_shares_kernel; then
+    limits=$(cat "${files[@]}" 2>>"$LOG") || return 0
+    where="on this machine" sysctl="sudo sysctl -w"
+  else
+    step "pulling the node image" pull_node_image || exit 1
+    limits=$(docker run --rm --entrypoint cat "$(node_image)" "${files[@]}" 2>>"$LOG") || return 0
+    where="in Docker's virtual machine" sysctl="docker run --rm --privileged --entrypoint sysctl $(node_image) -w"
+  fi
+  [[ $limits =~ ^([0-9]+)[[:space:]]+([0-9]+)$ ]] || return 0
+  instances=${BASH_REMATCH[1]} watches=${BASH_REMATCH[2]}
+  [ "$instances" -ge "$MIN_INOTIFY_INSTANCES" ] || settings=" fs.inotify.max_user_instances=$MIN_INOTIFY_INSTANCES"
+  [ "$watches" -ge "$MIN_INOTIFY_WATCHES" ] || settings="$settings fs.inotify.max_user_watches=524288"
+  [ -n "$settings" ] || return 0
+  problem="the inotify limits $where ($instances instances, $watches watches) are low for four nodes,
+which may fail with \"too many open files\"
+  raise them until the next reboot:  $sysctl$settings"
+  [ -n "${KIND_IGNORE_LIMITS:-}" ] || fail "$problem" "  or try anyway:  make kind-up KIND_IGNORE_LIMITS=1"
+  say "warning: $problem" >&2
+}
+
 # --- the cluster ----------------------------------------------------------------------------------------------------
 
 cluster_exists() { kind get clusters 2>/dev/null | grep -Fxq "$CLUSTER"; }
@@ -172,6 +235,7 @@ ensure_cluster() {
   if ! cluster_exists; then
     free_port "$pages" "the lab's pages" FAULTLAB_PAGES_PORT
     free_port "$locust" "Locust's page" FAULTLAB_LOCUST_PORT
+    check_inotify_limits
     half_made=1
     step "making the cluster $CLUSTER" create_cluster "$pages" "$locust" || explain_failed_creation
     half_made=
@@ -185,20 +249,13 @@ ensure_cluster() {
 
 nodes_ready() { kubectl --context "$CONTEXT" wait --for=condition=Ready nodes --all --timeout=180s; }
 
-# kind's own wait is for the control plane alone. What keeps the others from being ready is mostly the kernel's
-# bound for one user's watches of files, which all nodes share.
+# kind's own wait is for the control plane alone.
 explain_unready_nodes() {
-  local limit
   {
     kubectl --context "$CONTEXT" --request-timeout 10s get nodes
     kubectl --context "$CONTEXT" --request-timeout 10s -n kube-system get pods --field-selector status.phase!=Succeeded
   } 2>&1 | sed 's/^/    /' >&2
-  limit=$(cat /proc/sys/fs/inotify/max_user_instances 2>/dev/null || say 8192)
-  if [ "$limit" -lt 512 ]; then
-    say "  fs.inotify.max_user_instances is $limit here, little for a cluster of four nodes (\"too many open files\"):" \
-      "    sudo sysctl fs.inotify.max_user_instances=512 fs.inotify.max_user_watches=524288" \
-      "    make kind-down kind-up" >&2
-  fi
+  (KIND_IGNORE_LIMITS=1 check_inotify_limits) >/dev/null || true
   fail "  more:  make kind-logs"
 }
 
@@ -230,6 +287,13 @@ build_image() {
 
 # Nodes that have this very image are left alone (kind compares the ids).
 load_image() { kind load docker-image "$IMAGE" --name "$CLUSTER"; }
+
+explain_failed_load() {
+  if grep -q 'unknown containerd config version' "$LOG"; then
+    fail "  this kind is too old for the nodes' image; upgrade it:  $(how_to_upgrade_kind)"
+  fi
+  exit 1
+}
 
 image_id() { docker image inspect --format '{{.Id}}' "$IMAGE"; }
 
@@ -272,19 +336,26 @@ page_link() {
 }
 
 what_next() {
-  local pages locust
+  local pages locust kubectl=kubectl
+  [ "$(kubectl config current-context 2>/dev/null)" = "$CONTEXT" ] || kubectl="kubectl --context $CONTEXT"
   pages=$(host_url 30080) locust=$(host_url 30089)
   [ -z "$pages" ] || pages=$(page_link "$pages")
   cat <<END
 
-The lab's page: ${pages:-not mapped to this machine}
-Locust's page:  ${locust:-not mapped to this machine}
-It is in the cluster $CLUSTER (context $CONTEXT, namespace $SYSTEMS_NAMESPACE). Next:
-  kubectl apply -f chaos/scenarios/raft-leader-partition.yaml
-  kubectl get scenarios -w
-or, after \`make install\`, with the live view; and what any run left behind:
-  .venv/bin/faultlab run chaos/scenarios/raft-leader-partition.yaml --context $CONTEXT
-  .venv/bin/faultlab report raft-leader-partition --context $CONTEXT
+The lab is in the cluster $CLUSTER (context $CONTEXT, namespace $SYSTEMS_NAMESPACE). Open these in a browser:
+  The lab's page:     ${pages:-not mapped to this machine}
+  Locust's dashboard: ${locust:-not mapped to this machine}   (shows the load while a scenario runs)
+
+Then run one scenario at a time, and watch it on both pages:
+  Raft: the leader is cut off, and another takes over
+    $kubectl apply -f chaos/scenarios/raft-leader-partition.yaml
+  Locks: a holder is paused for longer than its lease
+    $kubectl apply -f chaos/scenarios/lock-holder-pauses.yaml
+  Sharded store: one key gets most of the reads
+    $kubectl apply -f chaos/scenarios/celebrity-reads.yaml
+
+The verdict is on the lab's page, and in:  $kubectl get scenarios -w
+To run a scenario again, delete it first:  $kubectl delete scenario NAME
 make kind-logs collects what to look at when something is wrong; make kind-down removes the cluster.
 END
 }
@@ -293,10 +364,11 @@ END
 
 up() {
   need docker kind kubectl helm
+  check_kind_version
   ensure_cluster
   step "building $IMAGE" build_image || exit 1
   step "waiting until all nodes are ready" nodes_ready || explain_unready_nodes
-  step "loading it into the nodes" load_image || exit 1
+  step "loading it into the nodes" load_image || explain_failed_load
   step "installing the chart, waiting until all is ready" install_chart || explain_failed_install
   kubectl config set-context "$CONTEXT" --namespace "$SYSTEMS_NAMESPACE" >>"$LOG"
   say "ready after $SECONDS s"
@@ -307,7 +379,7 @@ load() {
   need docker kind
   cluster_exists || fail "there is no cluster $CLUSTER; make it first:  make kind-up"
   step "building $IMAGE" build_image || exit 1
-  step "loading it into the nodes" load_image || exit 1
+  step "loading it into the nodes" load_image || explain_failed_load
 }
 
 down() {

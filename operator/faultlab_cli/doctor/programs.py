@@ -13,6 +13,8 @@ _KIND: Final = "kind clusters only (make kind-up)"
 _KIND_VERSION: Final = "v0.33.0"
 """Like the next, as in charts/kind.sh; its release notes name the node image of charts/kind.yaml."""
 _KUBECTL_VERSION: Final = "v1.34.11"
+_MIN_KIND_VERSION: Final = "v0.32.0"
+"""Earlier releases cannot load images into the node image of charts/kind.yaml."""
 _ETCD_VERSION: Final = IMAGES["etcd"].rpartition(":")[2]
 KAFKA: Final = "apache/kafka:4.4.0"
 """As in the library's scenarios."""
@@ -104,10 +106,17 @@ def _docker(machine: Machine) -> list[Check]:
 
 
 def _kind(machine: Machine) -> Check:
-    if machine.program("kind"):
-        return Check("kind", "ok", _KIND, machine.run(["kind", "version"]).output or "found")
     url = f"https://kind.sigs.k8s.io/dl/{_KIND_VERSION}/kind-{_platform(machine)}"
-    return Check("kind", "missing", _KIND, "no kind on PATH", _download(machine, "kind", url))
+    if machine.program("kind") is None:
+        return Check("kind", "missing", _KIND, "no kind on PATH", _download(machine, "kind", url))
+    output = machine.run(["kind", "version"]).output
+    version = _version(output)
+    if not version or version >= _version(_MIN_KIND_VERSION):
+        return Check("kind", "ok", _KIND, output or "found")
+    problem = f"v{_dotted(version)}: expected {_MIN_KIND_VERSION} or later, or an older KIND_NODE_IMAGE"
+    upgrades = {"Darwin": "brew upgrade kind", "Windows": "winget upgrade Kubernetes.kind"}
+    fix = upgrades.get(machine.system()) or _download(machine, "kind", url)
+    return Check("kind", "limited", _KIND, problem, fix)
 
 
 def _kubectl(machine: Machine) -> Check:

@@ -109,6 +109,9 @@ def test_notes_fit_the_values(installed: Cluster) -> None:
     plain = notes({})
     assert "kubectl -n faultlab apply -f chaos/scenarios/raft-leader-partition.yaml" in plain
     assert "port-forward service/faultlab-pages 8080 8089" in plain
+    assert "lock-holder-pauses.yaml" in plain
+    assert "celebrity-reads.yaml" in plain
+    assert "http://localhost:8089" in plain
     assert "emptyDir" not in plain
     assert "--set image.repository=" in plain
     assert "Docker Hub" not in notes({"image": {"repository": "example.com/lab"}})

@@ -89,6 +89,7 @@ def test_kinds_ports_lead_to_the_charts_and_only_this_machine_reaches_them() -> 
 
 def test_script_doctor_and_kind_configuration_name_the_same_versions() -> None:
     assert setting("KIND_VERSION") == programs._KIND_VERSION
+    assert setting("MIN_KIND_VERSION") == programs._MIN_KIND_VERSION
     assert f"kind {programs._KIND_VERSION} " in (ROOT / "charts/kind.yaml").read_text()
     assert setting("KUBECTL_VERSION") == programs._KUBECTL_VERSION
     node = re.search(r":(v[0-9.]+)@", KIND["nodes"][0]["image"])

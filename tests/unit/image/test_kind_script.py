@@ -1,6 +1,7 @@
 """charts/kind.sh among stand-ins for docker, kind, kubectl and helm that write down how they are called."""
 
 import os
+import re
 import shutil
 import signal
 import socket
@@ -45,6 +46,12 @@ name=${0##*/}
 echo "$name $*" >>"$STATE/calls"
 case "$name $*" in
   "docker version"*) [ -z "$ENGINE_SAYS" ] || { echo "$ENGINE_SAYS" >&2; exit 1; }; echo 28.0.0 ;;
+  "docker info"*) echo "${DOCKER_KERNEL:-6.12.5-linuxkit}" ;;
+  "docker run"*inotify*) printf '%s\\n' ${LIMITS:-8192 1048576} ;;
+  "kind version") echo "kind ${KIND_IS:-v0.33.0} go1.26.8 linux/amd64" ;;
+  "kind load"*) [ -z "$LOAD_SAYS" ] || { echo "$LOAD_SAYS"; exit 1; } ;;
+  "kubectl config current-context") echo "${CURRENT_CONTEXT:-kind-faultlab}" ;;
+  "helm "*--show-resources*) echo "Error: unknown flag: --show-resources"; exit 1 ;;  # as Helm 4
   "docker port"*30080*) echo "127.0.0.1:${MAPPED:-8080}" ;;
   "docker port"*) echo 127.0.0.1:8089 ;;
   "docker image inspect"*) echo sha256:1234 ;;
@@ -182,7 +189,7 @@ def test_up_makes_builds_loads_installs_in_this_order(bench: Bench) -> None:
 def test_up_gives_the_link_with_the_token(bench: Bench) -> None:
     code, output = bench.run("up", LINK="http://localhost:8080/#token=abc")
     assert code == 0, output
-    assert "page: http://localhost:8080/#token=abc\n" in output
+    assert " http://localhost:8080/#token=abc\n" in output
 
 
 def test_up_on_a_cluster_that_is_there_upgrades_it(bench: Bench) -> None:
@@ -286,13 +293,70 @@ def test_a_cluster_whose_api_is_dead_is_not_built_for(bench: Bench) -> None:
 
 
 def test_nodes_that_never_get_ready_are_reported_with_the_kernels_bound(bench: Bench) -> None:
-    code, output = bench.run("up", NODES_DOWN="1")
+    bench.has_cluster()
+    code, output = bench.run("up", NODES_DOWN="1", LIMITS="128 65536")
     assert code == 1
     assert "timed out waiting" in output
     assert not bench.calls("kind load")
-    bound = Path("/proc/sys/fs/inotify/max_user_instances")
-    if bound.exists():
-        assert ("sysctl fs.inotify" in output) == (int(bound.read_text()) < 512)
+    assert "fs.inotify.max_user_instances=512" in output
+
+
+@pytest.mark.parametrize("version", ["v0.31.0", "v0.9.0"])
+def test_an_old_kind_is_refused_before_anything_is_made(bench: Bench, version: str) -> None:
+    code, output = bench.run("up", KIND_IS=version)
+    assert (code, bench.calls("kind create"), bench.calls("docker build")) == (1, [], [])
+    assert "needs kind v0.32.0 or later" in output
+    assert re.search(r"upgrade it:  (curl .*/kind-linux-|brew upgrade kind)", output)
+
+
+@pytest.mark.parametrize("version", ["v0.32.0", "v1.0.0-alpha+abc", "(devel)"])
+def test_a_recent_or_unknown_kind_is_accepted(bench: Bench, version: str) -> None:
+    code, output = bench.run("up", KIND_IS=version)
+    assert (code, "warning" in output) == (0, False), output
+
+
+def test_an_old_kind_may_try_the_users_own_node_image(bench: Bench) -> None:
+    old = {"KIND_IS": "v0.27.0", "KIND_NODE_IMAGE": "kindest/node:v1.32.2"}
+    code, output = bench.run("up", **old)
+    assert (code, "warning: kind v0.27.0" in output) == (0, True), output
+    code, output = bench.run("up", LOAD_SAYS="ERROR: unknown containerd config version: 4", **old)
+    assert code == 1
+    assert "too old for the nodes' image; upgrade it" in output
+
+
+def test_low_inotify_limits_in_dockers_vm_are_refused_with_a_command_for_the_vm(bench: Bench) -> None:
+    code, output = bench.run("up", LIMITS="128 8192")
+    assert (code, bench.calls("kind create")) == (1, [])
+    settings = "fs.inotify.max_user_instances=512 fs.inotify.max_user_watches=524288"
+    assert re.search(
+        rf"docker run --rm --privileged --entrypoint sysctl kindest/node:\S+ -w {settings}", output
+    )
+    assert bench.run("up", LIMITS="128 8192", KIND_IGNORE_LIMITS="1")[0] == 0
+
+
+@pytest.mark.parametrize(("instances", "refused"), [(128, True), (512, False)])
+def test_a_local_engine_has_the_inotify_limits_of_this_machine(
+    bench: Bench, instances: int, refused: bool
+) -> None:
+    cat = bench.bin / "cat"
+    real_cat = cat.readlink()
+    cat.unlink()
+    cat.write_text(
+        f'#!/bin/bash\ncase $1 in /proc/*) echo {instances}; echo 60000 ;; *) {real_cat} "$@" ;; esac'
+    )
+    cat.chmod(0o755)
+    code, output = bench.run("up", DOCKER_KERNEL=os.uname().release)
+    assert (code, bench.calls("docker run")) == (int(refused), [])
+    assert ("sudo sysctl -w fs.inotify.max_user_instances=512\n" in output) == refused
+
+
+def test_up_leads_to_the_three_systems_with_kubectl_and_a_browser(bench: Bench) -> None:
+    _, output = bench.run("up", CURRENT_CONTEXT="production")
+    files = re.findall(r"kubectl --context kind-faultlab apply -f (\S+)", output)
+    for kind, file in zip(("RaftCluster", "LockComparison", "ShardedStore"), files, strict=True):
+        assert f"kind: {kind}" in (ROOT / file).read_text()
+    assert "Locust's dashboard: http://localhost:8089" in output
+    assert not re.search(r"faultlab (run|report)", output)
 
 
 def test_an_interrupted_creation_leaves_no_half_made_cluster(bench: Bench) -> None:
@@ -343,3 +407,9 @@ def test_logs_are_collected_as_far_as_anything_answers(bench: Bench) -> None:
 def test_no_question_of_the_logs_asks_for_secrets(bench: Bench) -> None:
     assert bench.run("logs")[0] == 0
     assert not [call for call in bench.calls("kubectl") if "secret" in call]
+
+
+def test_the_releases_status_is_collected_with_helm_4(bench: Bench) -> None:
+    assert bench.run("logs")[0] == 0
+    (status,) = (bench.folder / "results/kind").glob("logs-*/helm/status.txt")
+    assert "unknown flag" not in status.read_text()

@@ -55,6 +55,7 @@ class FakeMachine(Machine):
         self.lacks: frozenset[str] = frozenset()
         self.engine = Answer(0, "28.1.0", "")
         self.kubectl = "v1.34.1"
+        self.kind = "v0.32.0"
         self.etcd = "3.6.17"
         self.disk = 100 * GIB
         self.core_count = 8
@@ -100,6 +101,8 @@ class FakeMachine(Machine):
             return Answer(0, text, "")
         if command[:2] == ["docker", "version"]:
             return self.engine
+        if command[0] == "kind":
+            return Answer(0, f"kind {self.kind} go1.25.1 linux/amd64", "")
         if command[0] == "kubectl":
             return Answer(0, json.dumps({"clientVersion": {"gitVersion": self.kubectl}}), "")
         return Answer(0, "version 7.2.4", "")
@@ -286,6 +289,13 @@ def test_missing_programs_come_with_a_command_and_do_not_hinder_the_embedded_wor
         assert after[name].status == "missing"
         assert after[name].fix.startswith(("sudo ", "curl "))
     assert embedded_world_can_run(checks(machine))
+
+
+@pytest.mark.parametrize(("system", "fix"), [("Linux", "curl "), ("Darwin", "brew upgrade kind")])
+def test_a_kind_that_is_too_old_for_the_node_image_is_limited(system: str, fix: str) -> None:
+    kind = found(FakeMachine(name=system, kind="v0.31.0"))["kind"]
+    assert (kind.status, kind.fix.startswith(fix)) == ("limited", True)
+    assert "expected v0.32.0 or later" in kind.found
 
 
 def test_a_small_machine_is_limited_not_refused() -> None:
