@@ -2,7 +2,7 @@
 VENV := .venv
 BIN := $(VENV)/bin
 # The venv's own, or the first that can make one. PYTHON=python3.12 chooses.
-PYTHON ?= $(shell for python in $(BIN)/python python3 python3.13 python3.12 python3.11; do \
+PYTHON ?= $(shell for python in $(BIN)/python python3 python3.14 python3.13 python3.12 python3.11; do \
   $$python tools/install.py fits 2>/dev/null && echo $$python && exit; done; echo python3)
 SCENARIO ?= raft-leader-partition
 OUT ?=
@@ -43,7 +43,7 @@ servers: install
 	$(BIN)/faultlab images pull --no-build
 
 demo: $(VENV)/.runs ## Cut the leader off, watch it fail over, read the verdict (SCENARIO=NAME or FILE for another one)
-	@$(BIN)/faultlab run $(SCENARIO) $(if $(OUT),--out $(OUT)) $(if $(filter no,$(OPEN)),--no-open)
+	@$(BIN)/python tools/demo.py $(SCENARIO) $(if $(OUT),--out $(OUT)) $(if $(filter no,$(OPEN)),--no-open)
 
 quick: install ## Lint, types and the unit tests that are not marked slow: for each commit
 	@$(MAKE) --no-print-directory lint types

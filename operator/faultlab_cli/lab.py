@@ -53,8 +53,21 @@ def start(*, persist: bool) -> world.WorldInfo:
             except world.PortTaken:
                 continue  # Another world took it between our check and our start.
         return _start_at(_pages_port(), persist)
+    except world.NamespacesForbidden as error:
+        raise CliError(_add_remedy(error)) from error
     except world.WorldError as error:
         raise CliError(str(error)) from error
+
+
+def _add_remedy(refusal: world.NamespacesForbidden) -> str:
+    # Imported late, because the doctor's package takes long to load.
+    from faultlab_cli.doctor.check import Machine
+    from faultlab_cli.doctor.namespaces import suggest_fix
+
+    return (
+        f"{refusal}\nTo allow them: {suggest_fix(Machine())}\n"
+        "A scenario of a RaftCluster also runs without them: add `--world simulation`."
+    )
 
 
 def _start_at(port: int, persist: bool) -> world.WorldInfo:

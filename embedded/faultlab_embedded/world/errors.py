@@ -21,12 +21,7 @@ class NamespacesForbidden(WorldError):
     """This machine does not let this user make the namespaces."""
 
     def __init__(self, what: str) -> None:
-        super().__init__(
-            f"this machine refuses the namespaces that the embedded world consists of ({what})."
-            " On Ubuntu 24.04 and later AppArmor denies them to ordinary users:"
-            " `sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0` allows them;"
-            " `faultlab doctor` shows what this machine needs. As root it works as well."
-        )
+        super().__init__(f"this machine refuses the namespaces that the embedded world consists of ({what})")
 
 
 class StartFailed(WorldError):

@@ -7,8 +7,15 @@ from collections.abc import Mapping
 from typing import Final
 
 from faultlab_cli.doctor.check import Check, Machine
+from faultlab_cli.doctor.namespaces import (
+    SYSCTL_FILE,
+    format_sysctl_command,
+    read_sysctl,
+    suggest_fix,
+    try_namespaces,
+    unshare_command,
+)
 
-_SYSCTL_FILE: Final = "/etc/sysctl.d/60-faultlab.conf"
 _WORLD: Final = "the embedded world"
 _NOT_TRIED: Final = "not tried: it needs the namespaces above"
 
@@ -64,20 +71,11 @@ def linux_checks(machine: Machine) -> list[Check]:
     return checks
 
 
-def unshare_command(machine: Machine) -> list[str]:
-    """Builds the command that creates namespaces as the embedded world does: as root without a user
-    namespace."""
-    user = [] if machine.is_root() else ["--user", "--map-root-user"]
-    return ["unshare", *user, "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"]
-
-
 def _try_inside(machine: Machine) -> tuple[Mapping[str, str] | None, str]:
     """Name -> complaint of everything tried inside; or None and why nothing could be tried."""
-    unshare = unshare_command(machine)
-    plain = machine.run([*unshare, "true"])
-    if plain.code != 0:
-        return None, plain.errors.splitlines()[-1] if plain.errors else f"unshare ended with {plain.code}"
-    answer = machine.run([*unshare, sys.executable, "-m", "faultlab_cli.doctor.probe"])
+    if refusal := try_namespaces(machine):
+        return None, refusal
+    answer = machine.run([*unshare_command(machine), sys.executable, "-m", "faultlab_cli.doctor.probe"])
     try:
         return json.loads(answer.output), ""
     except ValueError:
@@ -89,34 +87,7 @@ def _namespaces(machine: Machine, complaint: str) -> Check:
     if not complaint:
         who = "tried as root, work" if machine.is_root() else "tried as this user, work"
         return Check(name, "ok", _WORLD, who, required=True)
-    return Check(name, "missing", _WORLD, complaint, _namespace_fix(machine), required=True)
-
-
-def _namespace_fix(machine: Machine) -> str:
-    """The one setting that forbids them here; root runs everything without any of these."""
-    if machine.program("unshare") is None:
-        return machine.install("sudo apt install util-linux", "sudo dnf install util-linux")
-    if not machine.is_root():
-        if _setting(machine, "user.max_user_namespaces") == "0":
-            return _sysctl("user.max_user_namespaces=15000")
-        if _setting(machine, "kernel.unprivileged_userns_clone") == "0":
-            return _sysctl("kernel.unprivileged_userns_clone=1")
-        if _setting(machine, "kernel.apparmor_restrict_unprivileged_userns") == "1":
-            return _sysctl("kernel.apparmor_restrict_unprivileged_userns=0")
-    if machine.read("/.dockerenv") is not None or machine.read("/run/.containerenv") is not None:
-        return "this is a container that forbids namespaces: start it with `docker run --privileged ...`"
-    if machine.is_root():
-        return "this root lacks CAP_SYS_ADMIN: run on the machine itself, or in a privileged container"
-    return "run faultlab as root: sudo .venv/bin/faultlab run ..."
-
-
-def _setting(machine: Machine, name: str) -> str:
-    return (machine.read("/proc/sys/" + name.replace(".", "/")) or "").strip()
-
-
-def _sysctl(setting: str) -> str:
-    """Sets it now and at every boot."""
-    return f"echo {setting} | sudo tee {_SYSCTL_FILE} && sudo sysctl -p {_SYSCTL_FILE}"
+    return Check(name, "missing", _WORLD, complaint, suggest_fix(machine), required=True)
 
 
 def _inside(
@@ -150,10 +121,12 @@ def _module_fix(machine: Machine, module: str) -> str:
 def _ptrace(machine: Machine, tried: Mapping[str, str] | None) -> Check:
     """Yama's level 1 asks for a child or CAP_SYS_PTRACE, which the agent has; 3 forbids it to everybody."""
     what_for = "ProcessFault and ClockFault: stops a running process"
-    level = _setting(machine, "kernel.yama.ptrace_scope")
+    level = read_sysctl(machine, "kernel.yama.ptrace_scope")
     if level == "3":
-        fix = f"echo kernel.yama.ptrace_scope=1 | sudo tee {_SYSCTL_FILE} && sudo reboot"
+        fix = f"echo kernel.yama.ptrace_scope=1 | sudo tee {SYSCTL_FILE} && sudo reboot"
         return Check(
             "ptrace", "missing", what_for, "kernel.yama.ptrace_scope=3 forbids it for everybody", fix
         )
-    return _inside(tried, ("ptrace",), "ptrace", what_for, _sysctl("kernel.yama.ptrace_scope=1"))
+    return _inside(
+        tried, ("ptrace",), "ptrace", what_for, format_sysctl_command("kernel.yama.ptrace_scope=1")
+    )

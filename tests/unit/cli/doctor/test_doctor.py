@@ -11,6 +11,7 @@ from rich.console import Console
 
 from faultlab_cli.doctor import Check, checks, embedded_world_can_run, render, run_doctor
 from faultlab_cli.doctor.check import Answer, Machine
+from faultlab_cli.doctor.namespaces import find_obstacle
 
 GIB = 1 << 30
 INSIDE = dict.fromkeys(
@@ -178,6 +179,24 @@ def test_a_container_that_forbids_namespaces_is_named_as_the_cause() -> None:
     assert "--privileged" in found(FakeMachine(root=True, namespaces=REFUSED, files=files))["namespaces"].fix
 
 
+@pytest.mark.parametrize("root", [True, False])
+def test_a_container_is_not_told_to_change_the_setting_of_its_host(root: bool) -> None:
+    files = sysctl_files(**APPARMOR) | {"/proc/self/status": "Name:\tpython\nSeccomp:\t2\n"}
+    obstacle = find_obstacle(FakeMachine(root=root, namespaces=REFUSED, files=files))
+    assert obstacle
+    assert "--privileged" in obstacle.remedy
+
+
+def test_only_a_machine_without_namespaces_has_an_obstacle() -> None:
+    assert find_obstacle(FakeMachine(files=sysctl_files(**APPARMOR))) is None
+    ubuntu = find_obstacle(FakeMachine(namespaces=REFUSED, files=sysctl_files(**APPARMOR)))
+    assert ubuntu
+    assert "apparmor_restrict_unprivileged_userns=0" in ubuntu.remedy
+    macos = find_obstacle(FakeMachine(name="Darwin"))
+    assert macos
+    assert "make kind-up" in macos.remedy
+
+
 def test_what_cannot_be_tried_without_namespaces_is_missing_and_says_why() -> None:
     after = found(FakeMachine(namespaces=REFUSED))
     for name in ("bridge and veth", "nftables", "shaping", "tproxy", "ptrace"):
@@ -257,7 +276,7 @@ def test_elsewhere_than_on_linux_it_points_to_kind(name: str, shown: str) -> Non
 
 
 @pytest.mark.parametrize(
-    ("version", "status"), [((3, 10, 1), "missing"), ((3, 13, 0), "ok"), ((3, 14, 0), "limited")]
+    ("version", "status"), [((3, 10, 1), "missing"), ((3, 14, 0), "ok"), ((3, 15, 0), "limited")]
 )
 def test_python_versions(version: tuple[int, int, int], status: str) -> None:
     assert found(FakeMachine(version=version))["Python"].status == status

@@ -344,15 +344,16 @@ def test_temporary_state_does_not_come_back_after_a_sigkill(
 
 
 def test_refused_namespaces_are_explained(tmp_path: Path) -> None:
-    script = "import sys, pathlib\nfrom faultlab_embedded.world import up\nup(pathlib.Path(sys.argv[1]))"
-    shell = 'echo 0 > /proc/sys/user/max_net_namespaces && exec "$@"'
-    command = ["unshare", "-Ur", "sh", "-c", shell, "-", sys.executable, "-c", script, str(tmp_path / "home")]
+    shell = 'echo 0 > /proc/sys/user/max_net_namespaces && FAULTLAB_HOME="$1" exec "$2" up'
+    faultlab = Path(sys.executable).with_name("faultlab")
+    command = ["unshare", "-Ur", "sh", "-c", shell, "-", tmp_path / "home", faultlab]
     ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     if "unshare failed" in ended.stderr:
         pytest.skip("this machine forbids user namespaces")
-    assert "NamespacesForbidden" in ended.stderr
-    assert "kernel.apparmor_restrict_unprivileged_userns" in ended.stderr
-    assert "faultlab doctor" in ended.stderr
+    message = " ".join(ended.stderr.split())
+    assert "refuses the namespaces" in message
+    assert "privileged container" in message, "this root cannot be helped by AppArmor's setting"
+    assert "--world simulation" in message
 
 
 def test_asking_for_a_persistent_world_makes_it_one(home: Path, start_world: Start) -> None:
