@@ -61,8 +61,12 @@ class Failed(Exception):
 
 def complaint() -> str:
     """Why this Python can neither run the lab nor make a venv for it; empty where it can."""
-    if not (3, 11) <= sys.version_info < (3, 14):
-        return "Faultlab needs Python 3.11 to 3.13; choose one by PYTHON=python3.11 behind `make`"
+    if not (3, 11) <= sys.version_info < (3, 15):
+        return (
+            f"Faultlab needs Python 3.11 to 3.14, and this is {sys.version_info[0]}.{sys.version_info[1]}.\n"
+            "Install one from python.org, with `uv python install 3.14` or with conda.\n"
+            "`make` finds it on the PATH, or takes its path: make demo PYTHON=/path/to/python3.14"
+        )
     within = sys.prefix != sys.base_prefix
     if not importlib.util.find_spec("pip" if within else "ensurepip"):
         return "This Python cannot make a venv; on Debian and Ubuntu: sudo apt-get install python3-venv"

@@ -7,6 +7,7 @@ import struct
 import time
 from functools import cached_property
 
+from faultlab_chaos.linux_calls import RWF_DSYNC, RWF_SYNC
 from faultlab_chaos.tracing.architectures import NATIVE
 from faultlab_chaos.tracing.tracee import ptrace
 
@@ -122,6 +123,4 @@ class Call(OpenFile):
         """Whether it makes data durable: an fsync, or a synchronous write. Raises OSError."""
         if self.number not in WRITES:
             return self.number in SYNCS
-        return bool(
-            self.write_flags & (os.RWF_DSYNC | os.RWF_SYNC) or self.position_and_flags[1] & os.O_DSYNC
-        )
+        return bool(self.write_flags & (RWF_DSYNC | RWF_SYNC) or self.position_and_flags[1] & os.O_DSYNC)

@@ -130,9 +130,12 @@ def _start(
     ip_families: Sequence[str],
     front: str,
 ) -> WorldInfo:
+    # Imported here, because it loads the C library in a way that Windows does not have.
+    from faultlab_embedded.node.runtime.syscalls import memfd_create
+
     _rotate_log(place.log)
     ready_read, ready_write = os.pipe()
-    document = os.memfd_create("order")
+    document = memfd_create("order")
     with (
         _listen(api_port, "the API") as api,
         _listen(pages_port, "the pages") as pages,

@@ -16,7 +16,7 @@ from faultlab_cli.terminal.documents import Output, to_yaml
 
 _GIB: Final = 1 << 30
 _OLDEST_PYTHON: Final = (3, 11)
-_FIRST_UNTESTED_PYTHON: Final = (3, 14)
+_FIRST_UNTESTED_PYTHON: Final = (3, 15)
 _MEMORY_GIB: Final = 2.0
 """Five members, load, operator and world together stay below 1 GiB; the rest is for the page cache."""
 _DISK_GIB: Final = 2.0
@@ -107,9 +107,9 @@ def _python(machine: Machine) -> Check:
     what_for = "everything"
     if version[:2] < _OLDEST_PYTHON:
         fix = machine.install("sudo apt install python3.11 python3.11-venv", "sudo dnf install python3.11")
-        return Check("Python", "missing", what_for, f"{shown}: expected 3.11 to 3.13", fix, required=True)
+        return Check("Python", "missing", what_for, f"{shown}: expected 3.11 to 3.14", fix, required=True)
     if version[:2] >= _FIRST_UNTESTED_PYTHON:
-        return Check("Python", "limited", what_for, f"{shown}: tried with 3.11 to 3.13 only", required=True)
+        return Check("Python", "limited", what_for, f"{shown}: tried with 3.11 to 3.14 only", required=True)
     return Check("Python", "ok", what_for, shown, required=True)
 
 

@@ -174,8 +174,8 @@ def test_uv_uses_the_package_sources_of_pip(install: Any, monkeypatch: pytest.Mo
 @pytest.mark.parametrize(
     ("version", "missing", "reported"),
     [
-        ((3, 10), "", "needs Python 3.11 to 3.13"),
-        ((3, 14), "", "needs"),
+        ((3, 10), "", "needs Python 3.11 to 3.14"),
+        ((3, 15), "", "uv python install 3.14"),
         ((3, 12), "ensurepip", "python3-venv"),
     ],
 )

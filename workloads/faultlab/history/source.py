@@ -64,10 +64,14 @@ def _buffered(pieces: Iterator[bytes]) -> io.BufferedReader:
 def _unpacked_zstd(stream: io.BufferedReader) -> BinaryIO:
     try:
         # Imported late: the package may be missing, and few histories need it.
-        from backports import zstd
+        if sys.version_info >= (3, 14):
+            from compression import zstd
+        else:
+            from backports import zstd
     except ImportError as error:
         raise HistoryError(
-            "it is compressed with zstd, which needs backports.zstd; install it, or run zstd -d"
+            "it is compressed with zstd, which this Python cannot read; run zstd -d, or before Python 3.14"
+            " install backports.zstd"
         ) from error
 
     def pieces() -> Iterator[bytes]:

@@ -9,6 +9,7 @@ import os
 import secrets
 import select
 import signal
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -26,23 +27,27 @@ def end_descendants_with_me() -> None:
     """Makes all descendants end with this process; call it before starting any (idempotent)."""
     if sys.platform != "linux" or os.getpid() in _guarded:
         return
+    # Imported here, because the watchdog runs this file with nothing but the standard library.
+    from faultlab.linux_calls import pidfd_open
+
     mark = f"{os.getpid()}-{secrets.token_hex(8)}"
-    command = (sys.executable, "-IS", __file__, str(os.getpid()), mark)
-    # The watchdog has no marker, is out of reach of Ctrl-C, and holds no pipe open.
-    silent = [(os.POSIX_SPAWN_OPEN, number, os.devnull, os.O_RDWR, 0) for number in range(3)]
-    os.posix_spawn(sys.executable, command, {}, file_actions=silent, setsid=True)
+    own_pidfd = pidfd_open(os.getpid())
+    try:
+        # The watchdog has no marker, is out of reach of Ctrl-C, and holds no pipe open. Its standard input
+        # becomes readable when this process exits.
+        watchdog = subprocess.Popen(
+            (sys.executable, "-IS", __file__, mark),
+            env={},
+            stdin=own_pidfd,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+        )
+    finally:
+        os.close(own_pidfd)
+    watchdog.returncode = 0  # It outlives this process, so `subprocess` must not warn that it still runs.
     os.environ[_MARK] = mark
     _guarded.add(os.getpid())
-
-
-def _wait_for(process: int) -> None:
-    if sys.platform == "linux":
-        try:
-            descriptor = os.pidfd_open(process)
-        except ProcessLookupError:
-            return
-        if os.getppid() == process:
-            select.select([descriptor], [], [])
 
 
 def _sweep(mark: str) -> None:
@@ -72,5 +77,5 @@ def _environment(process: int) -> list[bytes]:
 
 
 if __name__ == "__main__":
-    _wait_for(int(sys.argv[1]))
-    _sweep(sys.argv[2])
+    select.select([0], [], [])
+    _sweep(sys.argv[1])

@@ -12,6 +12,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
+from faultlab.linux_calls import RWF_DSYNC
+
 with suppress(ImportError):  # Not on Windows: there members are simulated, and their files with them.
     import fcntl
 
@@ -126,12 +128,12 @@ class RealFile:
 
     def write_synced(self, offset: int, data: bytes) -> None:
         """Writes and syncs in one system call (RWF_DSYNC), because each call releases the interpreter lock
-        and has to wait for it again. Where the file system does not know it, nothing is written by it."""
+        and has to wait for it again. Where Python or the file system lacks the flag, makes two calls."""
         try:
             with self._named:
-                written = os.pwritev(self._descriptor, (data,), offset, os.RWF_DSYNC)
-        except OSError as error:
-            if error.errno != errno.EOPNOTSUPP:
+                written = os.pwritev(self._descriptor, (data,), offset, RWF_DSYNC)
+        except (OSError, NotImplementedError) as error:
+            if isinstance(error, OSError) and error.errno != errno.EOPNOTSUPP:
                 raise
             self.write_at(offset, data)
             self.sync()

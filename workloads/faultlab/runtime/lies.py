@@ -12,6 +12,8 @@ import struct
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
+from faultlab.linux_calls import memfd_create
+
 _PAGE_BYTES: Final = 4096
 _NUMBER: Final = struct.Struct("=Q")
 _UNTIL_MS, _TOLD, _LYING, _OFFERED, _ORDER = 0, 8, 16, 64, 256
@@ -62,8 +64,8 @@ class LieSwitch:
 
 def _shared_page() -> mmap.mmap | bytearray:
     try:
-        with open(os.memfd_create("faultlab-lies"), "r+b") as page:
+        with open(memfd_create("faultlab-lies"), "r+b") as page:
             page.truncate(_PAGE_BYTES)
             return mmap.mmap(page.fileno(), _PAGE_BYTES)
-    except (AttributeError, OSError):  # Not Linux, so there is no agent either.
+    except OSError:  # Not Linux, so there is no agent either.
         return bytearray(_PAGE_BYTES)

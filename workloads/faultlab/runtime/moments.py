@@ -6,11 +6,12 @@ tracer right there; without a tracer the signal is ignored.
 """
 
 import mmap
-import os
 import signal
 import threading
 import zlib
 from typing import Final
+
+from faultlab.linux_calls import memfd_create
 
 _FLAG_BYTES: Final = 4096
 _ACKNOWLEDGED: Final = 1
@@ -18,10 +19,10 @@ _ACKNOWLEDGED: Final = 1
 
 def _shared_flags() -> mmap.mmap | bytearray:
     try:
-        with open(os.memfd_create("faultlab-moments"), "r+b") as page:
+        with open(memfd_create("faultlab-moments"), "r+b") as page:
             page.truncate(_FLAG_BYTES)
             return mmap.mmap(page.fileno(), _FLAG_BYTES)
-    except (AttributeError, OSError):  # Not Linux, so there is no agent either.
+    except OSError:  # Not Linux, so there is no agent either.
         return bytearray(_FLAG_BYTES)
 
 

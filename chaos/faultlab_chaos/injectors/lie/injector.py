@@ -17,6 +17,7 @@ from faultlab_chaos.injectors.contract import ALLOW_PTRACE, CapabilityCheck
 from faultlab_chaos.injectors.lie import page as pages
 from faultlab_chaos.injectors.lie.page import Page, now_ms
 from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, Subject, injected
+from faultlab_chaos.linux_calls import memfd_create
 
 MAX_LIARS: Final = 16
 _REMEMBERED_MS: Final = 30_000
@@ -24,7 +25,7 @@ _REMEMBERED_MS: Final = 30_000
 
 
 def _check_capability() -> None:
-    with open(os.memfd_create(pages.NAME), "r+b", buffering=0) as page:
+    with open(memfd_create(pages.NAME), "r+b", buffering=0) as page:
         os.pwrite(page.fileno(), b"trial", pages.OFFERED)
         command = [sys.executable, "-ISc", "import sys; sys.stdin.read()"]
         with (

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
+from faultlab_chaos.linux_calls import P_PIDFD, pidfd_open, pidfd_send_signal
 from faultlab_chaos.tracing.effects.base import Effect, Refused
 from faultlab_chaos.tracing.effects.oom_kills import OomKills
 from faultlab_chaos.tracing.processes import CpuMeter, cpu_seconds, status_of
@@ -39,10 +40,10 @@ class _Hogs(Effect):
         while self._hogs:
             _, handle = self._hogs.popitem()
             with suppress(ProcessLookupError):
-                signal.pidfd_send_signal(handle, signal.SIGKILL)
+                pidfd_send_signal(handle, signal.SIGKILL)
             select.select([handle], [], [], FIRST_SAMPLE_S)
             with suppress(ChildProcessError):
-                os.waitid(os.P_PIDFD, handle, os.WEXITED | os.WNOHANG)
+                os.waitid(P_PIDFD, handle, os.WEXITED | os.WNOHANG)
             os.close(handle)
 
     def _sample(self, elapsed_s: float, /) -> None:
@@ -55,7 +56,7 @@ class _Hogs(Effect):
         worker, hog = os.getpid(), os.fork()
         if not hog:
             _run_child(worker, wait, work)
-        self._hogs[hog] = os.pidfd_open(hog)
+        self._hogs[hog] = pidfd_open(hog)
         try:
             for cgroup in self._cgroups:
                 _write(f"{cgroup}/cgroup.procs", str(hog))

@@ -9,6 +9,7 @@ import struct
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from faultlab_chaos.linux_calls import RWF_DSYNC, RWF_SYNC
 from faultlab_chaos.tracing import syscalls
 from faultlab_chaos.tracing.syscalls import Call, OpenFile
 
@@ -103,7 +104,7 @@ def _write(file: OpenFile, offset: int | None, length: int, flags: int = 0) -> W
     elif offset is None:
         offset = position
     # O_DIRECT alone is not enough: it skips the kernel's cache, but not the disk's.
-    synchronous = bool(flags & (os.RWF_DSYNC | os.RWF_SYNC) or open_flags & os.O_DSYNC)
+    synchronous = bool(flags & (RWF_DSYNC | RWF_SYNC) or open_flags & os.O_DSYNC)
     return Write(file, offset, length % 2**64, synchronous)
 
 

@@ -18,6 +18,7 @@ from faultlab_embedded.node.priority import renice_session
 from faultlab_embedded.node.runtime.reaper import Reaper
 from faultlab_embedded.node.runtime.rootfs import Bind
 from faultlab_embedded.node.runtime.stdio import Ends, Input, Stdio
+from faultlab_embedded.node.runtime.syscalls import memfd_create
 
 START_TIMEOUT_S = 60.0
 CREATED_S = 0.05
@@ -188,7 +189,7 @@ class Launcher:
                     spec = {**spec, "gateFd": gate_read}
                     passed.append(gate_read)
                 shims.callback(os.close, status_write)
-                document = os.memfd_create("container")
+                document = memfd_create("container")
                 shims.callback(os.close, document)
                 spec = {**spec, "namespaces": namespaces, "statusFd": status_write}
                 os.write(document, json.dumps(spec).encode())

@@ -27,6 +27,7 @@ MS_REC = 0x4000
 MS_PRIVATE = 0x4_0000
 MNT_DETACH = 0x2
 
+_MFD_CLOEXEC = 0x1
 _AT_FDCWD = -100
 _AT_RECURSIVE = 0x8000
 _MOUNT_ATTR_RDONLY = 0x1
@@ -44,6 +45,13 @@ def _check(result: int, what: str) -> None:
     if result != 0:
         code = ctypes.get_errno()
         raise OSError(code, f"{what}: {os.strerror(code)}")
+
+
+def memfd_create(name: str) -> int:
+    """Creates an anonymous file in memory, and returns its descriptor. conda's Python lacks this call."""
+    descriptor: int = _libc.memfd_create(os.fsencode(name), _MFD_CLOEXEC)
+    _check(min(descriptor, 0), f"memfd_create({name!r})")
+    return descriptor
 
 
 def unshare(flags: int) -> None:

@@ -15,6 +15,7 @@ from typing import Any, Final, NamedTuple
 import psycopg
 
 from faultlab.contract.addresses import host_port
+from faultlab.linux_calls import memfd_create
 from faultlab_operator.systems.existing import tls
 from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
@@ -194,7 +195,7 @@ def _tls_settings(trust: tls.Trust | None, address: str) -> Iterator[dict[str, s
         yield {"host": address, "sslmode": "prefer"}
         return
     # libpq takes a CA only as a file, and the operator's file system is read-only.
-    with os.fdopen(os.memfd_create("ca"), "w") as file:
+    with os.fdopen(memfd_create("ca"), "w") as file:
         file.write(trust.ca)
         file.flush()
         path = f"/proc/self/fd/{file.fileno()}"

@@ -2,7 +2,6 @@
 
 import ctypes
 import mmap
-import os
 import platform
 import random
 import re
@@ -30,6 +29,7 @@ from faultlab_chaos.injectors.clock.trampoline import (
     decode,
 )
 from faultlab_chaos.injectors.subject import NAME
+from faultlab_chaos.linux_calls import memfd_create
 from faultlab_chaos.tracing import memory
 from faultlab_chaos.tracing.architectures import ARCHITECTURES, NATIVE, UNSUPPORTED
 
@@ -116,7 +116,7 @@ def readings(code: bytes, seed: int) -> list[tuple[object, ...]]:
         "aarch64": struct.pack("<II", 0x58000050, 0xD61F0200) + target,  # ldr x16, target; br x16
     }[platform.machine()]
     # Mapped from a file, so that the kernel brings the instruction cache up to date.
-    with open(os.memfd_create("trampoline"), "wb", buffering=0) as file:
+    with open(memfd_create("trampoline"), "wb", buffering=0) as file:
         file.write(code[:ORIGINAL] + jump + code[ORIGINAL + len(jump) :])
         page = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ | mmap.PROT_WRITE | mmap.PROT_EXEC)
     entry = ctypes.addressof(ctypes.c_char.from_buffer(page)) + CLOCK_GETTIME

@@ -12,6 +12,7 @@ IO_URING_SETUP, IO_URING_ENTER, IO_URING_REGISTER, OPENAT2 = 425, 426, 427, 437
 AIO = {"read": 0, "write": 1, "fsync": 2, "fdatasync": 3, "writev": 8}
 RING = {"nop": 0, "fsync": 3, "read": 22, "write": 23}
 SQPOLL, FIXED_FILE = 2, 1
+RWF_DSYNC = 2
 PAGE = mmap.PAGESIZE
 alive = []
 
@@ -43,6 +44,25 @@ def map_file(descriptor, pages=1, first=0, protection=mmap.PROT_READ | mmap.PROT
 def on_pages(name, address, *more, pages=1):
     """Calls msync, mprotect or munmap."""
     return getattr(libc, name)(ctypes.c_long(address), ctypes.c_long(pages * PAGE), *more)
+
+
+def write_synced(descriptor, content, offset):
+    """Calls pwritev2 with RWF_DSYNC, and raises OSError as `os.pwritev` does."""
+    vector = struct.pack("PN", buffer(content), len(content))
+    return checked(libc.pwritev2(descriptor, vector, 1, ctypes.c_long(offset), RWF_DSYNC))
+
+
+def copy_file_range(source, target, count, source_offset=None, target_offset=None):
+    offsets = [
+        None if at is None else ctypes.byref(ctypes.c_long(at)) for at in (source_offset, target_offset)
+    ]
+    return checked(libc.copy_file_range(source, offsets[0], target, offsets[1], ctypes.c_size_t(count), 0))
+
+
+def checked(result):
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return result
 
 
 def store(address, content):

@@ -18,6 +18,7 @@ from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import started_ticks, status_of
 
 LEASE_MS = 60_000
+LOAD_IO_CALLS = f"exec(open({str(Path(__file__).with_name('io_calls.py'))!r}).read())"
 _INTERPRETER = """
 import errno, os, sys, time
 def timed(call, *arguments):

@@ -16,7 +16,7 @@ from faultlab_chaos.injectors.disk.injector import DiskInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.holds import Holder
 
-from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program, until
+from tests.unit.chaos.tracing.nodes import LEASE_MS, LOAD_IO_CALLS, Node, Program, until
 
 
 def disk(program: Program, name: str = "f", **fields: Any) -> DiskInjection:
@@ -25,6 +25,7 @@ def disk(program: Program, name: str = "f", **fields: Any) -> DiskInjection:
 
 def test_only_the_named_calls_files_and_process_fail(node: Node, program: Program) -> None:
     neighbour = node.start("demo-1")
+    program(LOAD_IO_CALLS)
     fault = disk(program, action="error", path=f"{node.folder}/log")
     node.apply(fault)
     assert program("os.write(log, b'a'), os.fsync(os.open('log2', os.O_CREAT))") == (1, None)
@@ -33,7 +34,7 @@ def test_only_the_named_calls_files_and_process_fail(node: Node, program: Progra
     for call in (
         "os.fsync(log)",
         "os.fdatasync(log)",
-        "os.pwritev(log, [b'b'], 0, os.RWF_DSYNC)",
+        "write_synced(log, b'b', 0)",
         "os.write(os.open('log', os.O_WRONLY | os.O_SYNC), b'b')",
     ):
         assert program(call) == "EIO"
@@ -98,6 +99,7 @@ def test_it_acts_again_after_a_restart_and_keeps_counting(node: Node) -> None:
 @pytest.mark.parametrize("seed", range(5))
 def test_a_crash_leaves_the_file_as_of_its_last_sync(node: Node, program: Program, seed: int) -> None:
     draw, log = random.Random(seed), node.folder / "log"
+    program(LOAD_IO_CALLS)
     fault = disk(program, action="loseUnsynced")
     node.apply(fault)
     writes = (
@@ -110,7 +112,7 @@ def test_a_crash_leaves_the_file_as_of_its_last_sync(node: Node, program: Progra
     barriers = (
         "os.fdatasync(log)",
         "os.fsync(os.open('log', os.O_RDONLY))",
-        "os.pwritev(log, [b'synced'], 7, os.RWF_DSYNC)",
+        "write_synced(log, b'synced', 7)",
         "os.ftruncate(log, 50)",
         "os.open('log', os.O_WRONLY | os.O_TRUNC)",
     )

@@ -20,6 +20,7 @@ from faultlab_chaos.contract.wire import (
 from faultlab_chaos.injectors.clock import placement
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
+from faultlab_chaos.linux_calls import pidfd_open, pidfd_send_signal
 from faultlab_chaos.tracing.architectures import NATIVE
 from faultlab_chaos.tracing.processes import tree_of
 
@@ -51,10 +52,10 @@ def test_a_delayed_call_completes_after_the_lease_whatever_happens_to_the_worker
     node: Node, program: Program, number: int
 ) -> None:
     fault = replace(stall(node, program), lease_ms=300)
-    worker = os.pidfd_open(program.tracer)
+    worker = pidfd_open(program.tracer)
     node.apply(fault, replace(fault, id="its answer confirms the renewal"))
     with suppress(ProcessLookupError):  # On a busy machine the lease may be over already.
-        signal.pidfd_send_signal(worker, number)
+        pidfd_send_signal(worker, number)
     os.close(worker)
     assert program.receive() == 4
     until(lambda: not program.tracer, "detached")

@@ -19,7 +19,7 @@ from faultlab_chaos.tracing.files import undo_log
 from faultlab_chaos.tracing.files.requests import Write
 from faultlab_chaos.tracing.syscalls import OpenFile, inode_of
 
-from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program
+from tests.unit.chaos.tracing.nodes import LEASE_MS, LOAD_IO_CALLS, Node, Program
 
 PAGE = mmap.PAGESIZE
 KERNEL = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
@@ -39,7 +39,7 @@ class Store:
 
     def start(self) -> Program:
         self.program = self.node.start()
-        self.program(f"exec(open({str(Path(__file__).with_name('io_calls.py'))!r}).read())")
+        self.program(LOAD_IO_CALLS)
         self.program("(other := create('other'))")
         return self.program
 
@@ -87,7 +87,7 @@ SYNCS = {
     "msync": f"on_pages('msync', map_file({{}}, {READ_ONLY}), 4)",
     "aio fsync": "submit(iocb('fsync', {}))",
     "aio fdatasync": "submit(iocb('read', log, b'?'), iocb('fdatasync', {}))",
-    "aio RWF_DSYNC": "submit(iocb('write', {}, b'.', 9, os.RWF_DSYNC))",
+    "aio RWF_DSYNC": "submit(iocb('write', {}, b'.', 9, RWF_DSYNC))",
     "aio O_DSYNC": "submit(iocb('writev', create('/proc/self/fd/%d' % {}, os.O_DSYNC), b'.', 9))",
     "sendfile O_DSYNC": "os.sendfile(create('/proc/self/fd/%d' % {}, os.O_DSYNC), log, 0, 1)",
     "ring fsync": "through_ring('fsync', {})",
@@ -156,8 +156,8 @@ def test_syncfs_protects_every_file_of_its_file_system(store: Store) -> None:
 
 WRITES = {
     "sendfile": "os.lseek(log, {at}, 0), os.sendfile(log, source, 0, 2**30)",
-    "copy_file_range": "os.lseek(log, {at}, 0), os.copy_file_range(source, log, 2**30, 0)",
-    "copy_file_range to an offset": "os.copy_file_range(source, log, 2**30, 0, {at})",
+    "copy_file_range": "os.lseek(log, {at}, 0), copy_file_range(source, log, 2**30, 0)",
+    "copy_file_range to an offset": "copy_file_range(source, log, 2**30, 0, {at})",
     "splice": "os.splice(piped(b'x' * PAGE), log, 2**30, None, {at})",
     "aio": "submit(iocb('write', log, b'x' * PAGE, {at}))",
     "aio vectors": "submit(iocb('writev', log, b'x' * PAGE, {at}), 1, iocb('write', log, b'?'))",

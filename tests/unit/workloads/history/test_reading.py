@@ -10,10 +10,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from backports import zstd
 
 from faultlab.checker import check
 from faultlab.history import Event, HistoryError, HistoryReader, pair_events, read_events, write_events
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 ROWS: list[dict[str, Any]] = [
     {"process": process, "type": kind, "f": f, "key": "x", "value": value, "time": time}

@@ -7,6 +7,7 @@ from typing import Any, NoReturn
 
 import pytest
 
+from faultlab.linux_calls import RWF_DSYNC
 from faultlab.runtime.files import RealFiles
 
 
@@ -29,16 +30,21 @@ def test_a_synced_write_asks_for_its_own_sync(tmp_path: Path, monkeypatch: pytes
     file = RealFiles().open(tmp_path / "log", create=True)
     file.write_synced(0, b"abc")
     file.close()
-    assert flags == [os.RWF_DSYNC]
+    assert flags == [RWF_DSYNC]
 
 
-def test_a_file_system_without_synced_writes_gets_a_write_and_a_sync(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(
+    "refusal",
+    [OSError(errno.EOPNOTSUPP, "not supported"), NotImplementedError("flags unavailable on this platform")],
+    ids=["by the file system", "by conda's Python"],
+)
+def test_a_refused_synced_write_becomes_a_write_and_a_sync(
+    refusal: Exception, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     synced = []
 
     def refused(*_: object) -> NoReturn:
-        raise OSError(errno.EOPNOTSUPP, os.strerror(errno.EOPNOTSUPP))
+        raise refusal
 
     monkeypatch.setattr(os, "pwritev", refused)
     monkeypatch.setattr(os, "fdatasync", synced.append)

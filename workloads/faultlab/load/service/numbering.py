@@ -5,6 +5,7 @@ import hashlib
 import os
 from typing import Final
 
+from faultlab.linux_calls import memfd_create
 from faultlab.masking import PLACEHOLDER, Numbering
 
 MOST_NUMBERED: Final = 10_000
@@ -21,7 +22,7 @@ class SharedNumbering:
     """
 
     def __init__(self) -> None:
-        self._file = open(os.memfd_create("numbering"), "r+b", buffering=0)  # noqa: SIM115
+        self._file = open(memfd_create("numbering"), "r+b", buffering=0)  # noqa: SIM115
         fcntl.fcntl(self._file, fcntl.F_SETFL, os.O_APPEND)
         self._read_bytes = 0
         self._numbering = Numbering()
