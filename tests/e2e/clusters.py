@@ -7,7 +7,8 @@ from faultlab.checker import check
 from faultlab.history import Event, read_events
 from faultlab_cli.cluster.kube import pod_proxy
 
-from tests.e2e.lab import Lab, eventually
+from tests.e2e.lab import Lab
+from tests.support.polling import wait_until
 
 API = "faultlab.dev/v1alpha1"
 NAME = "demo"
@@ -41,8 +42,8 @@ def cluster(**spec: Any) -> dict[str, Any]:
 def start(lab: Lab, namespace: str, **spec: Any) -> None:
     """Makes the cluster and waits until it serves."""
     lab.put(namespace, cluster(**spec))
-    eventually("the cluster is Ready", lambda: lab.holds("raft", NAME, "Ready", namespace), 60)
-    eventually("its rollout is done", lambda: lab.holds("raft", NAME, "RolledOut", namespace), 10)
+    wait_until(lambda: lab.holds("raft", NAME, "Ready", namespace), "the cluster is Ready", 60)
+    wait_until(lambda: lab.holds("raft", NAME, "RolledOut", namespace), "its rollout is done", 10)
 
 
 def scale(lab: Lab, namespace: str, replicas: int) -> None:
@@ -120,8 +121,8 @@ def begin_load(lab: Lab, namespace: str, operations_per_second: int = 150) -> No
     arrival = {"mode": "constantRate", "operationsPerSecond": operations_per_second}
     lab.put(namespace, LOAD | {"spec": LOAD["spec"] | {"arrival": arrival}})
     running = lambda: lab.status_of("loadtest", NAME, namespace).get("phase") == "Running"  # noqa: E731
-    eventually("the load runs", running, 60)
-    eventually("it has written", lambda: load_status(lab, namespace)["ok"] > 300, 30)
+    wait_until(running, "the load runs", 60)
+    wait_until(lambda: load_status(lab, namespace)["ok"] > 300, "it has written", 30)
 
 
 def load_status(lab: Lab, namespace: str) -> dict[str, Any]:
@@ -132,13 +133,13 @@ def load_status(lab: Lab, namespace: str) -> dict[str, Any]:
 def more_load(lab: Lab, namespace: str, operations: int) -> None:
     """Waits until the load has had so many more operations served."""
     wanted = load_status(lab, namespace)["ok"] + operations
-    eventually("the load goes on", lambda: load_status(lab, namespace)["ok"] > wanted, 60)
+    wait_until(lambda: load_status(lab, namespace)["ok"] > wanted, "the load goes on", 60)
 
 
 def history(lab: Lab, namespace: str, file: Path) -> list[Event]:
     """Ends the load, with the final reads, and fetches what its clients saw."""
     lab.kube().request("POST", _load(namespace, "/faultlab/finish"))
-    eventually("the load is done", lambda: load_status(lab, namespace)["phase"] == "finished", 60)
+    wait_until(lambda: load_status(lab, namespace)["phase"] == "finished", "the load is done", 60)
     with (
         lab.kube().stream(_load(namespace, "/faultlab/history"), timeout=60) as answer,
         file.open("wb") as out,

@@ -14,7 +14,8 @@ from typing import Any
 from faultlab_cli.cluster.kube import Kube, connect
 from faultlab_embedded import world
 
-from tests.e2e.lab import EFFECTS, Lab, eventually, plain_environment
+from tests.e2e.lab import EFFECTS, Lab, plain_environment
+from tests.support.polling import wait_until
 
 LIST_TABLES = """
 import ctypes, os, sys
@@ -82,7 +83,7 @@ class EmbeddedLab(Lab):
             if second is not None:
                 os.kill(second, signal.SIGCONT)
             # A fifth death within ten minutes, by other tests too, waits for longer than a minute.
-            eventually("it is back", lambda: self._another("faultlab-operator", first), 200)
+            wait_until(lambda: self._another("faultlab-operator", first), "it is back", 200)
 
     def kill_agent(self, pod: str, namespace: str) -> None:
         del pod, namespace  # There is one node.
@@ -120,7 +121,7 @@ class EmbeddedLab(Lab):
         del node  # The world is its only node.
         processes = self.descendants()
         os.kill(processes[0], signal.SIGKILL)
-        eventually("the world is gone", lambda: not alive(processes), 5)
+        wait_until(lambda: not alive(processes), "the world is gone", 5)
         started = self.faultlab("up")
         assert started.returncode == 0, started.stderr
 

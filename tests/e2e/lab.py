@@ -5,12 +5,10 @@ import json
 import os
 import subprocess
 import sys
-import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable
 from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 import yaml
@@ -46,18 +44,6 @@ true
 NEEDS_A_CORE = pytest.mark.xdist_group("needs a core")
 """For tests that fail without CPU in time, as a starved run is Inconclusive. One worker runs them all, one
 after the other, and gets half of the machine's CPU for them. Other tests only take longer."""
-
-T = TypeVar("T")
-
-
-def eventually(what: str, probe: Callable[[], T | None], timeout_s: float = 30.0) -> T:
-    """The first true answer of `probe`, asked 20 times a second until the deadline."""
-    deadline = time.monotonic() + timeout_s
-    while time.monotonic() < deadline:
-        if found := probe():
-            return found
-        time.sleep(0.05)
-    raise AssertionError(f"not within {timeout_s} s: {what}")
 
 
 class Lab(ABC):

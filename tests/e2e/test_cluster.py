@@ -14,7 +14,8 @@ import pytest
 from faultlab.contract.observatory import TOKEN_HEADER
 
 from tests.e2e.kind_lab import KindLab
-from tests.e2e.lab import ROOT, SYSTEM_NAMESPACE, eventually
+from tests.e2e.lab import ROOT, SYSTEM_NAMESPACE
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.kind]
 CLUSTER = {
@@ -43,7 +44,7 @@ def _deploy(lab: KindLab, namespace: str, tmp_path: Path) -> str:
     """A cluster that is Ready; returns its leader."""
     applied = lab.apply(tmp_path, namespace, CLUSTER)
     assert applied.returncode == 0, applied.stderr
-    eventually("the cluster is Ready", lambda: lab.holds("raft", "kept", "Ready", namespace), 60)
+    wait_until(lambda: lab.holds("raft", "kept", "Ready", namespace), "the cluster is Ready", 60)
     return str(lab.status_of("raft", "kept", namespace)["leader"])
 
 
@@ -58,7 +59,7 @@ def test_whoever_has_the_pages_link_cuts_the_leader_off(
     assert answer.status_code == 201, answer.text
     kind, _, name = answer.json()["ids"][0].split("/")
     healed = lambda: kind_lab.holds(kind.lower(), name, "HealVerified", namespace)  # noqa: E731
-    eventually("the cut has stood and is healed", healed, 20)
+    wait_until(healed, "the cut has stood and is healed", 20)
     assert kind_lab.status_of(kind.lower(), name, namespace)["cutOff"] == [leader]
     assert kind_lab.status_of("raft", "kept", namespace)["leader"] != leader
 
@@ -73,14 +74,14 @@ def test_a_drain_takes_one_member_and_waits_before_it_takes_the_majority(
     drain = ("--ignore-daemonsets", "--delete-emptydir-data", f"--pod-selector={selector}")
     with _uncordoned_afterwards(kind_lab, first, second):
         kind_lab.kubectl("drain", first, *drain, "--timeout=60s", timeout_s=70)
-        eventually("one member is missing", lambda: _ready(kind_lab, namespace) == 2, 30)
+        wait_until(lambda: _ready(kind_lab, namespace) == 2, "one member is missing", 30)
         refused = _try_drain(kind_lab, second, *drain, "--timeout=8s")
         assert "disruption budget" in refused, refused
         assert _ready(kind_lab, namespace) == 2, "the budget let the majority go"
-        assert eventually(
-            "two of three go on", lambda: kind_lab.status_of("raft", "kept", namespace)["leader"]
+        assert wait_until(
+            lambda: kind_lab.status_of("raft", "kept", namespace)["leader"], "two of three go on"
         )
-    eventually("the member is back on its volume", lambda: _ready(kind_lab, namespace) == 3, 60)
+    wait_until(lambda: _ready(kind_lab, namespace) == 3, "the member is back on its volume", 60)
 
 
 def _ready(lab: KindLab, namespace: str) -> int:
@@ -112,23 +113,23 @@ def _uncordoned_afterwards(lab: KindLab, *nodes: str) -> Iterator[None]:
 def test_the_chart_goes_while_a_fault_is_active_and_comes_back_to_what_it_left(
     kind_lab: KindLab, namespace: str, tmp_path: Path
 ) -> None:
-    eventually("earlier cuts are gone", lambda: not kind_lab.tables(), 60)
+    wait_until(lambda: not kind_lab.tables(), "earlier cuts are gone", 60)
     leader = _deploy(kind_lab, namespace, tmp_path)
     assert kind_lab.apply(tmp_path, namespace, CUT).returncode == 0
     observed = lambda: kind_lab.holds("networkpartition", "cut", "EffectObserved", namespace)  # noqa: E731
-    eventually("the cut is proven", observed, 10)
+    wait_until(observed, "the cut is proven", 10)
     assert kind_lab.tables()
     before = {pod["metadata"]["uid"] for pod in kind_lab.objects("pods", namespace)}
     with _reinstalled_afterwards(kind_lab, tmp_path):
         started = time.monotonic()
         _helm(kind_lab, "uninstall", "faultlab", "--wait", "--timeout", "60s")
         assert time.monotonic() - started < 60
-        eventually("nothing of the lab is in any pod's network", lambda: not kind_lab.tables(), 15)
-        eventually("the member hears the others", lambda: _joined(kind_lab, leader, namespace), 10)
+        wait_until(lambda: not kind_lab.tables(), "nothing of the lab is in any pod's network", 15)
+        wait_until(lambda: _joined(kind_lab, leader, namespace), "the member hears the others", 10)
         assert {pod["metadata"]["uid"] for pod in kind_lab.objects("pods", namespace)} == before
         assert kind_lab.object("raft", "kept", namespace), "its resources went with the chart"
         kind_lab.kube().delete(f"/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/networkpartitions/cut")
-    eventually("it is looked after again", lambda: kind_lab.holds("raft", "kept", "Ready", namespace), 60)
+    wait_until(lambda: kind_lab.holds("raft", "kept", "Ready", namespace), "it is looked after again", 60)
     assert {pod["metadata"]["uid"] for pod in kind_lab.objects("pods", namespace)} == before
 
 
@@ -162,8 +163,8 @@ def test_members_that_are_cut_off_or_paused_for_long_are_not_restarted(
         assert kind_lab.apply(tmp_path, namespace, fault).returncode == 0
     kinds = ("networkpartition", "processfault")
     healed = lambda: all(kind_lab.holds(kind, "cut", "HealVerified", namespace) for kind in kinds)  # noqa: E731
-    eventually("the heals are proven", healed, LONG_FAULT_S + 30)
-    eventually("all members are ready", lambda: _ready(kind_lab, namespace) == 3, 30)
+    wait_until(healed, "the heals are proven", LONG_FAULT_S + 30)
+    wait_until(lambda: _ready(kind_lab, namespace) == 3, "all members are ready", 30)
     for kind in kinds:
         status = kind_lab.status_of(kind, "cut", namespace)
         assert not {"Interrupted", "Restarted"} & {each["type"] for each in status["conditions"]}, status
@@ -195,8 +196,8 @@ def test_a_fault_reaches_another_namespace_only_if_its_author_may_create_it_ther
         _deploy(kind_lab, namespace, tmp_path)
         assert f"ann may not create processfaults in namespace {namespace}," in create().stderr
         grant(namespace)
-        eventually("the fault is admitted", lambda: create().returncode == 0, 20)
-        eventually("it is healed", lambda: kind_lab.holds("processfault", "cross", "HealVerified", home), 20)
+        wait_until(lambda: create().returncode == 0, "the fault is admitted", 20)
+        wait_until(lambda: kind_lab.holds("processfault", "cross", "HealVerified", home), "it is healed", 20)
         assert f"ProcessFault {home}/cross pauses kept-1" in kind_lab.kubectl(
             "-n", namespace, "describe", "pod", "kept-1"
         )

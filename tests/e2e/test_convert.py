@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.e2e.lab import Lab, eventually
+from tests.e2e.lab import Lab
 from tests.e2e.proof import assert_story_is_true
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
 Document = dict[str, Any]
@@ -82,9 +83,9 @@ def convert(lab: Lab, folder: Path, kind: str, spec: Document, *options: str) ->
     done = lab.faultlab("convert", "chaos-mesh", str(original), *options)
     assert done.returncode == 0, done.stderr
     converted.write_text(done.stdout)
-    eventually(
-        "all pods are ready",
+    wait_until(
         lambda: lab.status_of("ExistingSystem", "shop", NAMESPACE).get("readyMembers") == "4/4",
+        "all pods are ready",
         120,
     )
     return original, converted
@@ -92,7 +93,7 @@ def convert(lab: Lab, folder: Path, kind: str, spec: Document, *options: str) ->
 
 def proven(lab: Lab, kind: str, name: str) -> Document:
     try:
-        eventually(f"{name} is proven", lambda: lab.status_of(kind, name, NAMESPACE).get("observedAt"), 90)
+        wait_until(lambda: lab.status_of(kind, name, NAMESPACE).get("observedAt"), f"{name} is proven", 90)
     finally:
         print(lab.status_of(kind, name, NAMESPACE).get("message"))
     return lab.status_of(kind, name, NAMESPACE)
@@ -109,7 +110,7 @@ def acting(lab: Lab, converted: Path) -> Iterator[Document]:
         if kind != "PodFault":
             fault["metadata"]["annotations"] = {"faultlab.dev/heal": "now"}
             kube.apply(fault, NAMESPACE)
-        eventually("it has healed", lambda: lab.status_of(kind, "chaos", NAMESPACE).get("healVerifiedAt"), 90)
+        wait_until(lambda: lab.status_of(kind, "chaos", NAMESPACE).get("healVerifiedAt"), "it has healed", 90)
     finally:
         kube.delete(path, wait_s=10)
 
@@ -155,8 +156,8 @@ def test_an_http_chaos_spoils_the_answers(shop: Lab, tmp_path: Path, effect: Doc
     fault, kube = yaml.safe_load(converted.read_text()), shop.kube()
     kube.apply(fault, NAMESPACE)
     try:
-        eventually(
-            "it is injected", lambda: shop.status_of("HttpFault", "chaos", NAMESPACE).get("injectedAt"), 90
+        wait_until(
+            lambda: shop.status_of("HttpFault", "chaos", NAMESPACE).get("injectedAt"), "it is injected", 90
         )
         assert witness(shop, original) == "confirmed"
         proven(shop, "HttpFault", "chaos")

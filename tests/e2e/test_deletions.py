@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 LONG = ROOT / "tests" / "e2e" / "scenarios" / "long.yaml"
@@ -41,12 +42,12 @@ CUT = {
 
 def _stand_up(lab: Lab, namespace: str) -> None:
     """A cluster under load with its leader cut off, and no other cut anywhere."""
-    eventually("earlier cuts are gone", lambda: not lab.tables(), GONE_WITHIN_S)
+    wait_until(lambda: not lab.tables(), "earlier cuts are gone", GONE_WITHIN_S)
     lab.put(namespace, CLUSTER, LOAD)
-    eventually("the cluster is Ready", lambda: lab.holds("raft", "doomed", "Ready", namespace), 60)
+    wait_until(lambda: lab.holds("raft", "doomed", "Ready", namespace), "the cluster is Ready", 60)
     lab.put(namespace, CUT)
     observed = lambda: lab.holds("networkpartition", "doomed", "EffectObserved", namespace)  # noqa: E731
-    eventually("the cut is proven", observed, 10)
+    wait_until(observed, "the cut is proven", 10)
     assert lab.tables(), "the cut is in no pod's network: this test would see nothing"
 
 
@@ -71,8 +72,8 @@ def test_a_standing_faults_parts_can_be_deleted_in_any_order(
     _stand_up(world_lab, namespace)
     for kind in order:
         _delete(world_lab, namespace, kind)
-    eventually("no pod is left", lambda: not world_lab.objects("pods", namespace), GONE_WITHIN_S)
-    eventually("no table is left", lambda: not world_lab.tables(), 10)
+    wait_until(lambda: not world_lab.objects("pods", namespace), "no pod is left", GONE_WITHIN_S)
+    wait_until(lambda: not world_lab.tables(), "no table is left", 10)
 
 
 @pytest.mark.parametrize("with_operator", [True, False], ids=["", "while the operator is away"])
@@ -92,7 +93,7 @@ def test_a_namespace_is_deleted_with_all_its_contents(world_lab: Lab, with_opera
             _delete_namespace_in_time(world_lab, namespace)
     finally:
         world_lab.delete_namespace(namespace)
-    eventually("no table is left", lambda: not world_lab.tables(), 10)
+    wait_until(lambda: not world_lab.tables(), "no table is left", 10)
 
 
 def _delete_namespace_in_time(lab: Lab, namespace: str) -> None:
@@ -107,7 +108,7 @@ def test_a_scenario_deleted_during_its_fault_takes_everything_along(
     run = world_lab.begin("run", str(LONG), "-n", namespace, "--out", str(tmp_path / "out"))
     try:
         cut = lambda: world_lab.holds("networkpartition", "long-fault-1", "EffectObserved", namespace)  # noqa: E731
-        eventually("the cut is proven", cut, 90)
+        wait_until(cut, "the cut is proven", 90)
         deleted = world_lab.faultlab("delete", "scenario", "long", "-n", namespace)
         assert deleted.returncode == 0, deleted.stderr
         output, _ = run.communicate(timeout=60)
@@ -117,12 +118,12 @@ def test_a_scenario_deleted_during_its_fault_takes_everything_along(
     assert run.returncode == 2
     assert "was deleted" in output
     _assert_gone(world_lab, namespace, "raft", "loadtest", "networkpartition", "pods")
-    eventually("no table is left", lambda: not world_lab.tables(), 10)
+    wait_until(lambda: not world_lab.tables(), "no table is left", 10)
 
 
 def _assert_gone(lab: Lab, namespace: str, *kinds: str) -> None:
     for kind in kinds:
-        eventually(f"no {kind} is left", partial(_none, lab, kind, namespace), GONE_WITHIN_S)
+        wait_until(partial(_none, lab, kind, namespace), f"no {kind} is left", GONE_WITHIN_S)
 
 
 def _none(lab: Lab, kind: str, namespace: str) -> bool:

@@ -9,7 +9,8 @@ import yaml
 
 from tests.e2e import clusters
 from tests.e2e.embedded_lab import EmbeddedLab
-from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.extended, pytest.mark.xdist_group("disk and stress")]
 NAMESPACE = "t-disk-and-stress"
@@ -32,7 +33,7 @@ def run(lab: Lab, example: str, **spec: Any) -> dict[str, Any]:
     """Returns the status of the example once it has healed or was refused."""
     fault = yaml.safe_load((ROOT / "chaos" / "faults" / f"{example}.yaml").read_text())
     fault["spec"] |= {"duration": "3s", **spec}
-    eventually("all members serve", lambda: clusters.is_settled(lab, NAMESPACE, 3), 60)
+    wait_until(lambda: clusters.is_settled(lab, NAMESPACE, 3), "all members serve", 60)
     lab.put(NAMESPACE, fault)
 
     def final() -> dict[str, Any] | None:
@@ -41,7 +42,7 @@ def run(lab: Lab, example: str, **spec: Any) -> dict[str, Any]:
             status if status.get("healVerifiedAt") or status.get("state") in ("Refused", "Failed") else None
         )
 
-    return eventually("the fault is over", final)
+    return wait_until(final, "the fault is over")
 
 
 def test_a_kill_at_a_moment_is_dated_by_that_moment(demo: Lab) -> None:

@@ -12,7 +12,8 @@ import pytest
 import yaml
 
 from tests.e2e.kind_lab import KindLab
-from tests.e2e.lab import Lab, eventually
+from tests.e2e.lab import Lab
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
 Document = dict[str, Any]
@@ -72,7 +73,7 @@ def test_a_host_that_is_a_pods_second_address(world_lab: Lab, namespace: str, tm
     (node,) = world_lab.kube().get("/api/v1/nodes")["items"]
     address = str(ip_address(node["status"]["addresses"][0]["address"]) + 98)
     world_lab.put(namespace, server_pod("payments", ADD_ADDRESS.format(address) + SERVER))
-    eventually("the host is up", lambda: world_lab.holds("Pod", "payments", "Ready", namespace), 120)
+    wait_until(lambda: world_lab.holds("Pod", "payments", "Ready", namespace), "the host is up", 120)
     check_faults_on(address, world_lab, namespace, tmp_path)
 
 
@@ -103,7 +104,7 @@ def check_faults_on(address: str, lab: Lab, namespace: str, folder: Path) -> Non
         {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "shop"}, "spec": service},
         {"apiVersion": API, "kind": "ExistingSystem", "metadata": {"name": "shop"}, "spec": system},
     )
-    eventually("the shop is ready", lambda: lab.holds("ExistingSystem", "shop", "Ready", namespace), 120)
+    wait_until(lambda: lab.holds("ExistingSystem", "shop", "Ready", namespace), "the shop is ready", 120)
     _names_inside_the_cluster_or_nowhere_are_refused(lab, namespace)
     _a_cut_to_everything_leaves_the_cluster_alone(lab, namespace)
     _a_run_shows_the_cut_host(address, lab, namespace, folder)
@@ -122,7 +123,7 @@ def _names_inside_the_cluster_or_nowhere_are_refused(lab: Lab, namespace: str) -
     ):
         cut(lab, namespace, name, host)
         status = lambda name=name: lab.status_of("NetworkFault", name, namespace)  # noqa: E731
-        eventually(f"{host} is refused", lambda status=status: status().get("state") == "Refused", 60)
+        wait_until(lambda status=status: status().get("state") == "Refused", f"{host} is refused", 60)
         assert why in status()["message"]
         lab.kube().delete(lab.kube().resource("NetworkFault").path(namespace, name), wait_s=10)
 
@@ -138,19 +139,19 @@ def _a_cut_to_everything_leaves_the_cluster_alone(lab: Lab, namespace: str) -> N
         return lab.status_of("NetworkFault", "all", namespace)
 
     cut(lab, namespace, "all", "0.0.0.0/0")
-    eventually("it is injected", lambda: status().get("injectedAt"), 60)
+    wait_until(lambda: status().get("injectedAt"), "it is injected", 60)
     assert connects(f"shop.{namespace}"), "a name, and a Service"
     assert (lab.condition("NetworkFault", "all", "EffectObserved", namespace) or {})[
         "reason"
     ] == "AwaitingTraffic"
     lab.put(namespace, server_pod("late", SERVER))
-    eventually("a new pod is ready", lambda: lab.holds("Pod", "late", "Ready", namespace), 120)
+    wait_until(lambda: lab.holds("Pod", "late", "Ready", namespace), "a new pod is ready", 120)
     assert connects(lab.status_of("Pod", "late", namespace)["podIP"])
     assert not connects(NAME, "1")
-    eventually("real packets prove it", lambda: status().get("observedAt"))
+    wait_until(lambda: status().get("observedAt"), "real packets prove it")
     assert lab.holds("Pod", "shop", "Ready", namespace), "the kubelet's probes pass"
     cut(lab, namespace, "all", "0.0.0.0/0", annotations={"faultlab.dev/heal": "now"})
-    eventually("it has healed", lambda: status().get("healVerifiedAt"))
+    wait_until(lambda: status().get("healVerifiedAt"), "it has healed")
     assert connects(NAME)
 
 

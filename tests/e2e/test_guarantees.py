@@ -19,7 +19,8 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.contract import LEASE_MS
 
 from tests.e2e import clusters
-from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, NEEDS_A_CORE, ROOT, SYSTEM_NAMESPACE, Lab, eventually
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, NEEDS_A_CORE, ROOT, SYSTEM_NAMESPACE, Lab
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(420)]
 NAMESPACE = "t-guarantees"
@@ -63,7 +64,7 @@ class Cluster:
 
     def inject(self, kind: str, name: str = "fault", **options: Any) -> None:
         self.create(kind, name, **options)
-        eventually(f"{kind} {name} is proven", lambda: self.status(kind, name).get("observedAt"))
+        wait_until(lambda: self.status(kind, name).get("observedAt"), f"{kind} {name} is proven")
 
     def inject_all(self, **options: Any) -> None:
         """Also checks that the kernel shows the faults on the victim, and none on its neighbor."""
@@ -103,7 +104,7 @@ class Cluster:
             )
             return "" if done.returncode == 2 else done.stdout
 
-        report = eventually("all nodes are searched", audit, 180)
+        report = wait_until(audit, "all nodes are searched", 180)
         assert json.loads(report)["clean"], report
         assert NAMESPACE not in report
 
@@ -168,7 +169,7 @@ def test_heals_when_the_node_crashes(demo: Cluster) -> None:
     demo.inject_all()
     demo.lab.crash_node(demo.pods["demo-0"]["spec"]["nodeName"])
     Cluster(demo.lab).delete_all()
-    eventually("the member is back", lambda: demo.lab.member("demo-0", NAMESPACE), 180)
+    wait_until(lambda: demo.lab.member("demo-0", NAMESPACE), "the member is back", 180)
     restarted = Cluster(demo.lab)
     restarted.assert_heals_in_time()
     restarted.assert_doctor_finds_nothing()
@@ -223,14 +224,14 @@ def test_overlapping_faults_add_up_and_reach_a_recreated_pod(demo: Cluster) -> N
         demo.kube.delete(demo.path(kind))
     assert demo.delay_is("100ms")
     before = demo.status("DiskFault")["measured"]
-    eventually("the disk is still slow", lambda: demo.status("DiskFault")["measured"] != before)
+    wait_until(lambda: demo.status("DiskFault")["measured"] != before, "the disk is still slow")
 
     demo.inject("NetworkPartition")
     demo.kube.delete(demo.path("pod", "demo-0"), wait_s=60)
-    eventually("the new pod answers", lambda: demo.lab.member("demo-0", NAMESPACE), 90)
+    wait_until(lambda: demo.lab.member("demo-0", NAMESPACE), "the new pod answers", 90)
     demo.pods = clusters.pods(demo.lab, NAMESPACE)
-    eventually(
-        "it is affected", lambda: demo.effects() >= {"traced", "shaped", "cut"} and demo.hours_ahead() == 1
+    wait_until(
+        lambda: demo.effects() >= {"traced", "shaped", "cut"} and demo.hours_ahead() == 1, "it is affected"
     )
     assert not demo.effects("demo-2")
 
@@ -241,7 +242,7 @@ def test_no_kind_reaches_the_lab_or_everything(demo: Cluster) -> None:
     for reason, selector in (("SelectsEverything", {"labelSelectors": {}}), ("NamespaceNotEnabled", lab)):
         for kind in SPECS:
             demo.create(kind, selector=selector)
-            assert eventually("a refusal", lambda kind=kind: demo.status(kind).get("reason")) == reason
+            assert wait_until(lambda kind=kind: demo.status(kind).get("reason"), "a refusal") == reason
         demo.delete_all()
     demo.assert_doctor_finds_nothing()
 

@@ -10,9 +10,10 @@ import yaml
 from faultlab_cli.cluster.kube import pod_proxy
 from faultlab_embedded.world.credentials import make_certificates
 
-from tests.e2e.lab import NEEDS_A_CORE, Lab, eventually
+from tests.e2e.lab import NEEDS_A_CORE, Lab
 from tests.e2e.proof import assert_story_is_true
 from tests.e2e.weaknesses.manifests import PYTHON, Document, app, container, fault, feed, of_service, workload
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
@@ -72,7 +73,7 @@ def assert_nothing_is_left(lab: Lab, namespace: str) -> None:
         done = lab.faultlab("doctor", "--faults", "--json", *lab.cluster_options(), timeout_s=90)
         return done.stdout if done.returncode != 2 and namespace not in done.stdout else ""
 
-    eventually("doctor finds nothing in the namespace", audit, 120)
+    wait_until(audit, "doctor finds nothing in the namespace", 120)
 
 
 @pytest.mark.smoke
@@ -103,7 +104,7 @@ def test_a_pooled_client_meets_the_fault_until_it_is_healed(world_lab: Lab, name
         relays = status().get("relays", ())
         return any(each["endedConnections"] >= 4 and not each["directConnections"] for each in relays)
 
-    eventually("both pods are Ready members", is_up, 120)
+    wait_until(is_up, "both pods are Ready members", 120)
     assert get("web", "/charge") == 200
     spec = {
         "selector": {"system": {"kind": "ExistingSystem", "name": "shop"}},
@@ -114,20 +115,20 @@ def test_a_pooled_client_meets_the_fault_until_it_is_healed(world_lab: Lab, name
     }
     manifest = {"apiVersion": API, "kind": "HttpFault", "metadata": {"name": "lost"}, "spec": spec}
     lab.put(namespace, manifest)
-    eventually("the pool's connections are ended", pool_is_ended, 60)
+    wait_until(pool_is_ended, "the pool's connections are ended", 60)
     assert status()["openConnections"].startswith("ended ")
     assert not lab.holds("httpfault", "lost", "EffectObserved", namespace)
 
     assert [get("web", "/charge") for _ in range(6)] == [503] * 6
     assert get("payments", "/") == 7, "the server acted on each call"
-    eventually("the effect is proven", lambda: status().get("observedAt"))
+    wait_until(lambda: status().get("observedAt"), "the effect is proven")
     lab.put(namespace, manifest | {"metadata": {"name": "lost", "annotations": {"faultlab.dev/heal": "now"}}})
-    eventually("the heal is proven", lambda: status().get("healVerifiedAt"))
+    wait_until(lambda: status().get("healVerifiedAt"), "the heal is proven")
     assert status()["requests"] == {"seen": 7, "matched": 6, "affected": 6}, "probes are not counted"
     assert status().get("reason") is None
-    eventually("the table is gone", lambda: not [each for each in lab.tables() if "-http-" in each])
+    wait_until(lambda: not [each for each in lab.tables() if "-http-" in each], "the table is gone")
     assert 503 not in [get("web", "/charge") for _ in range(6)]
-    eventually("calls succeed again", lambda: get("web", "/charge") == 200)
+    wait_until(lambda: get("web", "/charge") == 200, "calls succeed again")
 
 
 @pytest.mark.soak
@@ -214,9 +215,9 @@ def test_a_run_whose_agent_or_operator_is_killed_leaves_no_relay(
     file, out = scenario_file(tmp_path, spec | {"cleanup": "never", "settle": "4s"}), tmp_path / "out"
     with lab.begin("run", str(file), "-n", namespace, "--out", str(out)) as running:
         try:
-            eventually(
-                "the effect",
+            wait_until(
                 lambda: lab.holds("httpfault", "calls-fault-1", "EffectObserved", namespace),
+                "the effect",
                 150,
             )
             if killed == "agent":

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.embedded_lab import EmbeddedLab, alive, hold_network_namespaces, network_namespaces
-from tests.e2e.lab import NEEDS_A_CORE, ROOT, eventually
+from tests.e2e.lab import NEEDS_A_CORE, ROOT
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded]
 LONG = ROOT / "tests" / "e2e" / "scenarios" / "long.yaml"
@@ -22,7 +23,7 @@ def _wait_until_cut(lab: EmbeddedLab, scenario: str) -> None:
             return False
         return bool(condition and condition["status"] == "True")
 
-    eventually("the cut is proven", cut, 60)
+    wait_until(cut, "the cut is proven", 60)
 
 
 class Leftovers:
@@ -37,12 +38,12 @@ class Leftovers:
 
     def assert_gone(self, within_s: float) -> None:
         try:
-            eventually("every process of the world has gone", lambda: not alive(self.processes), within_s)
-            eventually("its namespaces are empty", lambda: not self._held.keys() & network_namespaces(), 2)
+            wait_until(lambda: not alive(self.processes), "every process of the world has gone", within_s)
+            wait_until(lambda: not self._held.keys() & network_namespaces(), "its namespaces are empty", 2)
         finally:
             for descriptor in self._held.values():
                 os.close(descriptor)
-        eventually("nothing with its home is left", lambda: not self._lab.processes(), within_s)
+        wait_until(lambda: not self._lab.processes(), "nothing with its home is left", within_s)
 
 
 @NEEDS_A_CORE
@@ -54,7 +55,7 @@ def test_ctrl_c_cleans_up_within_five_seconds(own_lab: EmbeddedLab, tmp_path: Pa
         _wait_until_cut(own_lab, "long")
         leftovers = Leftovers(own_lab)
     else:
-        eventually("the home exists", own_lab.home.exists, 20)
+        wait_until(own_lab.home.exists, "the home exists", 20)
     started = time.monotonic()
     process.send_signal(signal.SIGINT)
     output, _ = process.communicate(timeout=20)
@@ -63,7 +64,7 @@ def test_ctrl_c_cleans_up_within_five_seconds(own_lab: EmbeddedLab, tmp_path: Pa
     assert "Traceback" not in output
     if leftovers:
         leftovers.assert_gone(5)
-    eventually("nothing with its home is left", lambda: not own_lab.processes(), 5)
+    wait_until(lambda: not own_lab.processes(), "nothing with its home is left", 5)
 
 
 def test_a_killed_run_leaves_nothing(own_lab: EmbeddedLab, tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.embedded_lab import EmbeddedLab
-from tests.e2e.lab import eventually
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded]
 OLDEST = (1, 27)
@@ -205,9 +205,9 @@ def waiting(kubectl: Kubectl, pod: str) -> dict[str, Any]:
 
 
 def until_reason(kubectl: Kubectl, pod: str, reasons: tuple[str, ...]) -> str:
-    found = eventually(
-        f"{pod} is {' or '.join(reasons)}",
+    found = wait_until(
         lambda: now if (now := waiting(kubectl, pod)).get("reason") in reasons else None,
+        f"{pod} is {' or '.join(reasons)}",
     )
     return str(found.get("message", ""))
 
@@ -227,7 +227,7 @@ def test_a_raft_cluster_is_applied_waited_for_looked_at_and_deleted(kubectl: Kub
     owned = kubectl("get", "pods", "-l", "app.kubernetes.io/instance=r", "-o", "name").split()
     assert owned == ["pod/r-0", "pod/r-1", "pod/r-2"]
     # Events are posted apart from the status, and may follow it.
-    eventually("the election is an Event", lambda: "LeaderElected" in kubectl("describe", "raft", "r"))
+    wait_until(lambda: "LeaderElected" in kubectl("describe", "raft", "r"), "the election is an Event")
     assert "electionTimeout" in kubectl("explain", "raftcluster.spec")
     assert "raftcluster.faultlab.dev/r scaled" in kubectl("scale", "raft/r", "--replicas=5")
     kubectl("wait", "--for=jsonpath={.status.readyMembers}=5/5", "raft/r", "--timeout=40s")
@@ -265,7 +265,7 @@ def test_workloads_roll_out_and_reach_each_other_by_name(kubectl: Kubectl) -> No
 
 def test_trouble_is_named_and_logs_are_kept(kubectl: Kubectl) -> None:
     kubectl("apply", "-f", "-", stdin=TROUBLE)
-    eventually("talk has begun", lambda: kubectl.run("logs", "talk").returncode == 0)
+    wait_until(lambda: kubectl.run("logs", "talk").returncode == 0, "talk has begun")
     assert kubectl("logs", "-f", "talk").splitlines() == ["tick 1", "tick 2", "tick 3"]
     assert kubectl("logs", "talk", "--tail=1") == "tick 3\n"
     assert kubectl("logs", "talk", "--since-time=2999-01-01T00:00:00Z") == ""

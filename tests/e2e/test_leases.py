@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab, eventually
+from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 LONG = ROOT / "tests" / "e2e" / "scenarios" / "long.yaml"
@@ -37,12 +38,12 @@ def _cut(duration: str) -> dict[str, Any]:
 def _begin_cut(lab: Lab, namespace: str, duration: str) -> str:
     """A cluster whose leader is cut off, proven; returns the leader's name."""
     lab.put(namespace, CLUSTER)
-    eventually("the cluster is Ready", lambda: lab.holds("raft", "held", "Ready", namespace), 60)
-    leader = eventually("a leader", lambda: lab.status_of("raft", "held", namespace).get("leader"))
+    wait_until(lambda: lab.holds("raft", "held", "Ready", namespace), "the cluster is Ready", 60)
+    leader = wait_until(lambda: lab.status_of("raft", "held", namespace).get("leader"), "a leader")
     lab.put(namespace, _cut(duration))
     observed = lambda: lab.holds("networkpartition", "cut", "EffectObserved", namespace)  # noqa: E731
-    eventually("the cut is proven", observed, 10)
-    eventually("the leader steps down", lambda: _alone(lab, leader, namespace), 10)
+    wait_until(observed, "the cut is proven", 10)
+    wait_until(lambda: _alone(lab, leader, namespace), "the leader steps down", 10)
     return str(leader)
 
 
@@ -67,11 +68,11 @@ def test_a_dead_operators_cut_heals_within_its_lease_and_one_second(world_lab: L
     leader = _begin_cut(world_lab, namespace, "60s")
     with world_lab.operator_away():
         away = time.monotonic()
-        eventually("the member hears the others", lambda: _joined(world_lab, leader, namespace), 10)
+        wait_until(lambda: _joined(world_lab, leader, namespace), "the member hears the others", 10)
         assert time.monotonic() - away <= LEASE_S + 1.0
-    eventually(
-        "the operator is back and says that the fault was interrupted",
+    wait_until(
         lambda: world_lab.holds("networkpartition", "cut", "Interrupted", namespace),
+        "the operator is back and says that the fault was interrupted",
         30,
     )
 
@@ -83,9 +84,9 @@ def test_a_scenario_whose_operator_was_away_ends_inconclusive_and_says_so(
     shorter = "--set=timeline.0.fault.spec.duration=10s"
     run = world_lab.begin("run", str(LONG), "-n", namespace, "--out", str(tmp_path / "out"), shorter)
     try:
-        eventually(
-            "the cut is proven",
+        wait_until(
             lambda: world_lab.holds("networkpartition", "long-fault-1", "EffectObserved", namespace),
+            "the cut is proven",
             90,
         )
         with world_lab.operator_away():
@@ -117,8 +118,8 @@ def test_a_killed_agents_cut_is_active_until_its_lease_and_its_successor_takes_i
     _await_held(world_lab, leader, namespace, for_s=LEASE_S + 1, within_s=25)
     assert time.monotonic() - cut < 28, "too slow to tell whether it was taken up or never lost"
     healed = lambda: world_lab.holds("networkpartition", "cut", "HealVerified", namespace)  # noqa: E731
-    eventually("the heal is proven", healed, 30)
-    eventually("the member hears the others", lambda: _joined(world_lab, leader, namespace), 5)
+    wait_until(healed, "the heal is proven", 30)
+    wait_until(lambda: _joined(world_lab, leader, namespace), "the member hears the others", 5)
 
 
 def _await_held(lab: Lab, member: str, namespace: str, *, for_s: float, within_s: float) -> None:
@@ -141,10 +142,10 @@ def test_an_unreachable_agent_is_reported_and_nothing_stays_cut(world_lab: Lab, 
     leader = _begin_cut(world_lab, namespace, "15s")
     with world_lab.agent_frozen(leader, namespace):
         frozen = time.monotonic()
-        eventually("the member hears the others", lambda: _joined(world_lab, leader, namespace), 10)
+        wait_until(lambda: _joined(world_lab, leader, namespace), "the member hears the others", 10)
         assert time.monotonic() - frozen <= LEASE_S + 1.0
-        eventually("the fault says so", lambda: _says_unreachable(world_lab, namespace), 5)
-    eventually("the fault ends", lambda: _ended(world_lab, namespace), 60)
+        wait_until(lambda: _says_unreachable(world_lab, namespace), "the fault says so", 5)
+    wait_until(lambda: _ended(world_lab, namespace), "the fault ends", 60)
 
 
 def _says_unreachable(lab: Lab, namespace: str) -> bool:
@@ -158,7 +159,7 @@ def _ended(lab: Lab, namespace: str) -> bool:
 
 @NEEDS_A_CORE
 def test_a_deleted_pods_successor_is_put_under_the_same_cut(world_lab: Lab, namespace: str) -> None:
-    leader = _begin_cut(world_lab, namespace, "60s")
+    leader = _begin_cut(world_lab, namespace, "5m")
     before = world_lab.object("pod", leader, namespace)
     assert before is not None
     world_lab.kube().delete(f"/api/v1/namespaces/{namespace}/pods/{leader}")
@@ -171,18 +172,20 @@ def test_a_deleted_pods_successor_is_put_under_the_same_cut(world_lab: Lab, name
             and world_lab.member(leader, namespace)
         )
 
-    eventually("the successor runs", successor, 15)
+    wait_until(successor, "the successor runs", 15)
     covered = time.monotonic() + 2
     while (now := time.monotonic()) < covered + 1:
         if now > covered:
             assert _alone(world_lab, leader, namespace), "it is not under the cut within 2 s"
         time.sleep(0.1)
     world_lab.kube().delete(f"/apis/faultlab.dev/v1alpha1/namespaces/{namespace}/networkpartitions/cut")
-    eventually("it joins after the heal", lambda: _joined(world_lab, leader, namespace), 25)
+    wait_until(lambda: _joined(world_lab, leader, namespace), "it joins after the heal", 25)
 
 
 def test_a_deleted_partition_heals_at_once(world_lab: Lab, namespace: str) -> None:
     leader = _begin_cut(world_lab, namespace, "60s")
     deleted = world_lab.faultlab("delete", "networkpartition", "cut", "-n", namespace)
     assert deleted.returncode == 0, deleted.stderr
-    eventually("the member hears the others", lambda: _joined(world_lab, leader, namespace), 2.5)
+    deleted_at = time.monotonic()
+    wait_until(lambda: _joined(world_lab, leader, namespace), "the member hears the others")
+    assert time.monotonic() - deleted_at <= 2.5, "the cut may have ended only with its lease"

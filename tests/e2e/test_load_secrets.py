@@ -6,7 +6,8 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.e2e.lab import Lab, eventually
+from tests.e2e.lab import Lab
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.smoke, pytest.mark.shares_cluster, pytest.mark.timeout(420)]
 SERVICE = Path(__file__).parent / "scenarios" / "frozen-service.yaml"
@@ -59,7 +60,7 @@ def test_a_load_takes_only_secrets_that_opt_in(world_lab: Lab, namespace: str, t
         _secret("api", {}, token="marker-1"),
         lab_api | {"kind": "LoadTest", "metadata": {"name": "mine"}, "spec": standalone},
     )
-    eventually("the load waits for the label", lambda: reason() == "SecretNotEnabled" or None, 120)
+    wait_until(lambda: reason() == "SecretNotEnabled" or None, "the load waits for the label", 120)
     assert world_lab.object("Pod", "mine-load", namespace) is None
 
     # A run does not wait, and prints the command that helps.
@@ -72,8 +73,8 @@ def test_a_load_takes_only_secrets_that_opt_in(world_lab: Lab, namespace: str, t
     assert "label --overwrite secret api faultlab.dev/load=enabled" in said
 
     apply(_secret("api", ENABLED, token="marker-1"))
-    eventually(
-        "the load runs", lambda: world_lab.status_of("LoadTest", "mine", namespace).get("ok") or None, 90
+    wait_until(
+        lambda: world_lab.status_of("LoadTest", "mine", namespace).get("ok") or None, "the load runs", 90
     )
     for kind in ("Pod", "ConfigMap", "LoadTest", "Event"):
         assert "marker-" not in str(world_lab.objects(kind, namespace)), kind
@@ -81,4 +82,4 @@ def test_a_load_takes_only_secrets_that_opt_in(world_lab: Lab, namespace: str, t
     assert len(secrets()) == 3
     deleted = world_lab.faultlab("delete", "loadtest", "mine", "-n", namespace)
     assert deleted.returncode == 0, deleted.stderr
-    eventually("the load's copy is deleted", lambda: secrets() == {"api", "login"} or None)
+    wait_until(lambda: secrets() == {"api", "login"} or None, "the load's copy is deleted")

@@ -18,10 +18,11 @@ import yaml
 from .test_convert import DELAY, STOCK, WEB, shop_manifests
 from .test_pytest_plugin import save_examples
 from tests.e2e.embedded_lab import EmbeddedLab
-from tests.e2e.lab import ROOT, eventually
+from tests.e2e.lab import ROOT
 from tests.e2e.reader import Reader
 from tests.support.free_ports import free_ports
 from tests.support.manual_pages import blocks
+from tests.support.polling import wait_until
 from tests.unit.charts.chart_lab import program
 from tests.unit.workloads.locks.servers import redis
 
@@ -56,7 +57,7 @@ def await_ready(reader: Reader, namespace: str, count: int) -> None:
         ready = [reader.lab.holds("pod", pod["metadata"]["name"], "Ready", namespace) for pod in pods]
         return ready == [True] * count
 
-    eventually(f"{count} pods are ready", are_ready, 120)
+    wait_until(are_ready, f"{count} pods are ready", 120)
 
 
 def test_the_demo(reader: Reader) -> None:
@@ -266,7 +267,7 @@ def test_witnessing_two_pods(reader: Reader) -> None:
     cluster = ours | {"kind": "RaftCluster", "spec": {"replicas": 3}}
     reader.save("demo.yaml", cluster, ours | {"kind": "NetworkFault", "spec": delay})
     reader.shell("faultlab apply -f demo.yaml")
-    eventually("it acts", lambda: reader.lab.status_of("NetworkFault", "demo").get("observedAt"), 120)
+    wait_until(lambda: reader.lab.status_of("NetworkFault", "demo").get("observedAt"), "it acts", 120)
     assert "confirmed" in reader.type("faultlab witness demo-0 demo-1 --delay 100ms").lower()
 
 
@@ -310,7 +311,7 @@ def test_converting_and_witnessing_experiments(reader: Reader) -> None:
     reader.save("chaos.yaml", slow)
     reader.type("faultlab convert chaos-mesh experiments/ > faults.yaml")
     reader.type("faultlab apply -f faults.yaml")
-    eventually("it acts", lambda: reader.lab.status_of("NetworkFault", "slow", "shop").get("observedAt"), 120)
+    wait_until(lambda: reader.lab.status_of("NetworkFault", "slow", "shop").get("observedAt"), "it acts", 120)
     assert "confirmed" in reader.type("faultlab witness experiments/").lower()
     assert "confirmed" in reader.type("faultlab witness chaos.yaml").lower()
     reader.save("definition.yaml", NETWORK_CHAOS_DEFINITION)
@@ -375,6 +376,6 @@ def test_the_probes_for_litmus(reader: Reader) -> None:
     began, ended = (
         each["cmdProbe/inputs"] for each in yaml.safe_load(blocks("integrations/litmus.md", "yaml")[0])
     )
-    eventually("the load runs", lambda: reader.shell(began["command"]) == began["comparator"]["value"], 120)
+    wait_until(lambda: reader.shell(began["command"]) == began["comparator"]["value"], "the load runs", 120)
     verdict = reader.shell(ended["command"]).strip()
     assert verdict == ended["comparator"]["value"], reader.lab.status_of("Scenario", "judge")

@@ -10,9 +10,10 @@ import pytest
 from faultlab import __version__
 
 from tests.e2e.kind_lab import KindLab
-from tests.e2e.lab import ROOT, eventually
+from tests.e2e.lab import ROOT
 from tests.e2e.reader import Reader
 from tests.support.free_ports import free_ports
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.kind, pytest.mark.soak, pytest.mark.timeout(1200)]
 
@@ -34,8 +35,8 @@ def test_the_first_run_and_its_logs(reader: Reader) -> None:
     reader.type("kubectl -n faultlab apply -f chaos/scenarios/raft-leader-partition.yaml")
     try:
         with reader.leave_running("kubectl -n faultlab get scenarios -w") as output:
-            eventually(
-                "it passes", lambda: re.search(r"raft-leader-partition .*Pass", output.read_text()), 240
+            wait_until(
+                lambda: re.search(r"raft-leader-partition .*Pass", output.read_text()), "it passes", 240
             )
         said = reader.type("kubectl -n faultlab describe scenario,raftcluster,networkpartition,loadtest")
         assert "raft-leader-partition" in said
@@ -56,7 +57,7 @@ def test_the_page_and_a_new_key(reader: Reader) -> None:
     page, locust = free_ports(2)  # kind itself has the manual's ports.
     forward = "kubectl -n faultlab-system port-forward service/faultlab-pages 8080 8089"
     with reader.leave_running(forward, instead={"8080 8089": f"{page}:8080 {locust}:8089"}) as output:
-        eventually("it forwards", lambda: f"127.0.0.1:{page}" in output.read_text())
+        wait_until(lambda: f"127.0.0.1:{page}" in output.read_text(), "it forwards")
         with urllib.request.urlopen(f"http://127.0.0.1:{page}/", timeout=30) as answer:
             assert b"Faultlab" in answer.read()
     old = token_of(reader)

@@ -11,8 +11,9 @@ import yaml
 from faultlab.masking import PLACEHOLDER
 from faultlab_cli.cluster.operator_pod import OperatorPod
 
-from tests.e2e.lab import Lab, eventually
+from tests.e2e.lab import Lab
 from tests.support.markers import markers_in
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 
@@ -205,8 +206,8 @@ def test_no_output_of_a_run_has_a_secret(world_lab: Lab, namespace: str, tmp_pat
     assert world_lab.faultlab("delete", "scenario", "careless", "-n", namespace).returncode == 0
     again = yaml.safe_load(SCENARIO) | {"metadata": {"name": "again"}, "spec": verdict["settings"]}
     assert world_lab.apply(tmp_path, namespace, again).returncode == 0
-    refusal = eventually(
-        "it is refused", lambda: world_lab.status_of("scenario", "again", namespace).get("reasons")
+    refusal = wait_until(
+        lambda: world_lab.status_of("scenario", "again", namespace).get("reasons"), "it is refused"
     )
     assert "env.DB_PASSWORD" in refusal[0]
     assert "--locustfile FILE" in refusal[0]

@@ -10,7 +10,8 @@ import pytest
 
 from tests.e2e import clusters
 from tests.e2e.kind_lab import KindLab
-from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, Lab, eventually
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, Lab
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.xdist_group("network faults")]
 NAMESPACE = "t-network-faults"
@@ -43,7 +44,7 @@ def fault(lab: Lab, kind: str, spec: dict[str, Any]) -> Iterator[dict[str, Any]]
         return status if status.get("observedAt") or status.get("state") == "Refused" else None
 
     try:
-        yield eventually("the fault is proven or refused", decided)
+        yield wait_until(decided, "the fault is proven or refused")
     finally:
         print(lab.status_of(kind, "fault", NAMESPACE).get("conditions"))
         kube.delete(kube.resource(kind).path(NAMESPACE, "fault"), wait_s=10)
@@ -77,8 +78,8 @@ def test_a_slow_link_is_witnessed_and_still_carries_the_protocol(demo: Lab) -> N
     with fault(demo, "NetworkFault", spec) as status:
         (leader,), (follower,) = status["targets"], status["towards"]
         assert witness(demo, leader, follower, "--delay", "100ms") == "confirmed"
-        eventually(
-            "the follower has a leader", lambda: (demo.member(follower, NAMESPACE) or {}).get("leader")
+        wait_until(
+            lambda: (demo.member(follower, NAMESPACE) or {}).get("leader"), "the follower has a leader"
         )
         assert "a mean delay of" in demo.status_of("NetworkFault", "fault", NAMESPACE)["measured"]
     assert witness(demo, leader, follower, "--delay", "100ms") == "mismatch"
@@ -89,11 +90,11 @@ def test_connections_of_clients_are_reset(demo: Lab) -> None:
     spec = {"mode": "all", "peers": "clients", "ports": [7000], "reset": {"percent": "20"}}
     with fault(demo, "NetworkFault", spec) as status:
         assert status["towards"] == ["demo-load"]
-        eventually(
-            "a reset is counted",
+        wait_until(
             lambda: any(
                 x["hit"] for x in demo.status_of("NetworkFault", "fault", NAMESPACE).get("counts", ())
             ),
+            "a reset is counted",
         )
 
 

@@ -9,7 +9,8 @@ import yaml
 
 from faultlab_chaos.injectors.partition.tables import table_name
 
-from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.xdist_group("partitions")]
 NAMESPACE = "t-partitions"
@@ -43,7 +44,7 @@ def demo(world_lab: Lab) -> Iterator[Lab]:
     world_lab.make_namespace(NAMESPACE, CHAOS_NAMESPACE_LABELS)
     try:
         world_lab.put(NAMESPACE, CLUSTER)
-        eventually("the cluster is Ready", lambda: world_lab.holds("raft", "demo", "Ready", NAMESPACE), 90)
+        wait_until(lambda: world_lab.holds("raft", "demo", "Ready", NAMESPACE), "the cluster is Ready", 90)
         yield world_lab
     finally:
         world_lab.delete_namespace(NAMESPACE)
@@ -53,7 +54,7 @@ def demo(world_lab: Lab) -> Iterator[Lab]:
     "manifest", [path for path in PARTITIONS if path.stem not in TESTED_APART], ids=lambda path: path.stem
 )
 def test_a_topology_is_cut_proven_and_healed_without_a_trace(demo: Lab, manifest: Path) -> None:
-    eventually("one leader", lambda: _one_leader(demo), WITHIN_S)
+    wait_until(lambda: _one_leader(demo), "one leader", WITHIN_S)
     fault = yaml.safe_load(manifest.read_text())
     fault["spec"]["duration"] = f"{HELD_S:.0f}s"
     name = fault["metadata"]["name"]
@@ -62,15 +63,15 @@ def test_a_topology_is_cut_proven_and_healed_without_a_trace(demo: Lab, manifest
     def holds(condition: str) -> bool:
         return demo.holds("networkpartition", name, condition, NAMESPACE)
 
-    eventually("the cut is proven", lambda: holds("EffectObserved"), WITHIN_S)
+    wait_until(lambda: holds("EffectObserved"), "the cut is proven", WITHIN_S)
     status = demo.status_of("networkpartition", name, NAMESPACE)
     cut: Edges = {(edge["source"], edge["target"]) for edge in status["cutEdges"]}
     expected = _expected(fault["spec"]["topology"], status)
     assert cut == expected, status
     unreached = [member for member in MEMBERS if demo.member(member, NAMESPACE) is None]
     assert holds("Healed") or not unreached, "an admin port is not reached under the cut"
-    eventually("the heal is proven", lambda: holds("HealVerified"), HELD_S + WITHIN_S)
-    eventually("all members follow one leader", lambda: _one_leader(demo), WITHIN_S)
+    wait_until(lambda: holds("HealVerified"), "the heal is proven", HELD_S + WITHIN_S)
+    wait_until(lambda: _one_leader(demo), "all members follow one leader", WITHIN_S)
 
     found = demo.object("networkpartition", name, NAMESPACE)
     assert found is not None
@@ -84,13 +85,13 @@ def test_a_topology_is_cut_proven_and_healed_without_a_trace(demo: Lab, manifest
 
 @pytest.mark.parametrize("manifest", ON_AN_IDLE_CLUSTER, ids=lambda path: path.stem)
 def test_a_fault_that_cuts_nothing_is_proven_and_healed(demo: Lab, manifest: Path) -> None:
-    eventually("one leader", lambda: _one_leader(demo), WITHIN_S)
+    wait_until(lambda: _one_leader(demo), "one leader", WITHIN_S)
     fault = yaml.safe_load(manifest.read_text())
     fault["spec"]["duration"] = "2s"
     kind, name = fault["kind"].lower(), fault["metadata"]["name"]
     demo.put(NAMESPACE, fault)
     for condition in ("EffectObserved", "HealVerified"):
-        eventually(condition, lambda seen=condition: demo.holds(kind, name, seen, NAMESPACE), WITHIN_S)
+        wait_until(lambda seen=condition: demo.holds(kind, name, seen, NAMESPACE), condition, WITHIN_S)
 
 
 @pytest.mark.extended
@@ -101,7 +102,7 @@ def test_rounds_and_pausing_leave_nothing_that_the_doctor_finds(demo: Lab) -> No
         demo.put(NAMESPACE, fault)
 
     def reaches(name: str, state: str) -> dict[str, Any]:
-        eventually(state, lambda: demo.status_of("partition", name, NAMESPACE).get("state") == state, 60)
+        wait_until(lambda: demo.status_of("partition", name, NAMESPACE).get("state") == state, state, 60)
         return demo.status_of("partition", name, NAMESPACE)
 
     def doctor() -> str:
@@ -111,7 +112,7 @@ def test_rounds_and_pausing_leave_nothing_that_the_doctor_finds(demo: Lab) -> No
 
     apply("scheduled", schedule="@every 2s", repeat={"times": 2}, duration="1s")
     # Each round is briefly Healed before its heal is verified.
-    eventually("round 2", lambda: demo.status_of("partition", "scheduled", NAMESPACE).get("round") == 2, 60)
+    wait_until(lambda: demo.status_of("partition", "scheduled", NAMESPACE).get("round") == 2, "round 2", 60)
     assert [each["round"] for each in reaches("scheduled", "Healed")["rounds"]] == [1]
     for paused in (False, True, False):
         apply("zones", duration="5m", paused=paused)
@@ -120,7 +121,7 @@ def test_rounds_and_pausing_leave_nothing_that_the_doctor_finds(demo: Lab) -> No
     demo.faultlab("delete", "partition", "zones", "-n", NAMESPACE)
     system = {"kind": "RaftCluster", "name": "demo"}
     demo.put(NAMESPACE, {**CLUSTER, "kind": "LoadTest", "spec": {"system": system, "users": 1}})
-    eventually("load", lambda: demo.status_of("loadtest", "demo", NAMESPACE).get("phase") == "Running", 60)
+    wait_until(lambda: demo.status_of("loadtest", "demo", NAMESPACE).get("phase") == "Running", "load", 60)
     for name in ("clients", "flapping"):
         apply(name, duration="4s")
         status = reaches(name, "Healed")

@@ -7,7 +7,8 @@ import pytest
 import yaml
 
 from tests.e2e import clusters
-from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab, eventually
+from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, ROOT, Lab
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
 NAMESPACE = "t-pod-faults"
@@ -70,7 +71,7 @@ def shop(world_lab: Lab) -> Iterator[Lab]:
                 service={"name": "web", "port": 8080},
             ),
         ):
-            eventually("it is accepted", lambda each=each: apply(world_lab, each))
+            wait_until(lambda each=each: apply(world_lab, each), "it is accepted")
         yield world_lab
     finally:
         world_lab.begin_to_delete_namespace(NAMESPACE)
@@ -96,7 +97,7 @@ def create(lab: Lab, name: str, kind: str = "PodFault", **spec: Any) -> None:
             and all(lab.holds("pods", each, "Ready", NAMESPACE) for each in pods)
         )
 
-    eventually("the shop is whole", is_whole, WITHIN_S)
+    wait_until(is_whole, "the shop is whole", WITHIN_S)
     spec = {"selector": {"system": {"kind": "ExistingSystem", "name": "shop"}}, "duration": "1m", **spec}
     apply(lab, document(clusters.API, kind, name, **spec))
 
@@ -106,7 +107,7 @@ def ended(lab: Lab, name: str, namespace: str = NAMESPACE) -> Object:
         found = lab.status_of("PodFault", name, namespace)
         return found if found.get("state") in ("Healed", "Failed", "Refused") else None
 
-    return eventually(f"{name} has ended", status, WITHIN_S)
+    return wait_until(status, f"{name} has ended", WITHIN_S)
 
 
 @pytest.mark.parametrize(
@@ -133,14 +134,14 @@ def test_a_partition_follows_the_pods_of_a_restarted_deployment(shop: Lab) -> No
     topology = {"type": "isolate", "with": {"labels": {"app": "web"}}, "towards": {"labels": {"app": "db"}}}
     create(shop, "cut", "NetworkPartition", topology=topology, duration="5m")
     try:
-        eventually("the cut is proven", lambda: shop.holds("partition", "cut", "EffectObserved", NAMESPACE))
+        wait_until(lambda: shop.holds("partition", "cut", "EffectObserved", NAMESPACE), "the cut is proven")
         before = uids(shop, "web")
         create(shop, "roll", action="restart", target={"labels": {"app": "web"}, "mode": "one"})
         assert ended(shop, "roll")["state"] == "Healed"
         after = uids(shop, "web")
         assert len(after) == 2
         assert not before.keys() & after.keys()
-        eventually("it is proven again", lambda: shop.holds("partition", "cut", "EffectObserved", NAMESPACE))
+        wait_until(lambda: shop.holds("partition", "cut", "EffectObserved", NAMESPACE), "it is proven again")
         assert {*shop.status_of("partition", "cut", NAMESPACE)["cutOff"]} == after.keys()
         assert not shop.holds("partition", "cut", "Interrupted", NAMESPACE)
     finally:
@@ -165,7 +166,7 @@ def test_a_pod_without_a_controller_is_refused(shop: Lab) -> None:
 def test_the_examples_replace_members_of_the_labs_own_cluster(world_lab: Lab, namespace: str) -> None:
     clusters.start(world_lab, namespace)
     for example, count in (("pod-delete", 1), ("pod-evict", 3)):
-        eventually("all members serve", lambda: clusters.is_settled(world_lab, namespace, 3), WITHIN_S)
+        wait_until(lambda: clusters.is_settled(world_lab, namespace, 3), "all members serve", WITHIN_S)
         before = clusters.uids(world_lab, namespace)
         fault = yaml.safe_load((ROOT / "chaos" / "faults" / f"{example}.yaml").read_text())
         world_lab.put(namespace, fault)

@@ -13,8 +13,9 @@ import psutil
 import pytest
 import yaml
 
-from tests.e2e.lab import Lab, eventually, plain_environment
+from tests.e2e.lab import Lab, plain_environment
 from tests.support import ROOT
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.embedded]
 
@@ -137,7 +138,7 @@ def test_the_documented_operator_is_tested_away_from_the_users_cluster_and_failu
     shown = re.search(proof, found["test_broken"], re.S)
     assert shown, found["test_broken"]
     assert Path(shown[1]).is_file()
-    eventually("nothing is left", lambda: not processes_of(project), 10)
+    wait_until(lambda: not processes_of(project), "nothing is left", 10)
 
 
 @pytest.mark.soak
@@ -155,7 +156,7 @@ def test_the_documented_scenarios_pass_and_a_run_sees_what_the_test_applied(proj
     with start(project) as run:
         assert run.wait() == 0, (project / "output").read_text()
     assert len(outcomes(project)) == 3
-    eventually("nothing is left", lambda: not processes_of(project), 10)
+    wait_until(lambda: not processes_of(project), "nothing is left", 10)
 
 
 @pytest.mark.soak
@@ -167,9 +168,9 @@ def test_worlds_and_programs_end_with_pytest(project: Path, how: signal.Signals)
         "    faultlab.run('short.yaml', set={'settle': '2m'})\n"
     )
     with start(project, "-s") as run:
-        eventually("the run is under way", lambda: "WarmUp" in (project / "output").read_text(), 90)
+        wait_until(lambda: "WarmUp" in (project / "output").read_text(), "the run is under way", 90)
         os.kill(run.pid, how)
-    eventually("nothing is left", lambda: not processes_of(project), 30)
+    wait_until(lambda: not processes_of(project), "nothing is left", 30)
     assert not list(project.glob("temporary/*/world/kubeconfig"))
 
 
@@ -187,7 +188,7 @@ def test_on_a_cluster_workers_take_turns_and_a_killed_pytest_leaves_no_scenario(
     with start(project, "-n", "2", *options) as run:
         assert run.wait() == 0, (project / "output").read_text()
     with start(project, "-s", *options) as run:
-        eventually("the run is under way", lambda: "WarmUp" in (project / "output").read_text(), 120)
+        wait_until(lambda: "WarmUp" in (project / "output").read_text(), "the run is under way", 120)
         assert world_lab.object("scenario", "short", namespace)
         run.kill()
-    eventually("the scenario is deleted", lambda: not world_lab.object("scenario", "short", namespace), 30)
+    wait_until(lambda: not world_lab.object("scenario", "short", namespace), "the scenario is deleted", 30)

@@ -5,7 +5,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.e2e.lab import ROOT, Lab, eventually
+from tests.e2e.lab import ROOT, Lab
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.extended, pytest.mark.timeout(240)]
 
@@ -31,10 +32,10 @@ def test_the_load_follows_a_primary_to_its_new_address(
     def written() -> int:
         return status(kube.resource("loadtests").path(namespace, "valkey")).get("ok", 0)
 
-    eventually("the load writes", lambda: written() > 100, 120)
+    wait_until(lambda: written() > 100, "the load writes", 120)
     old_address = status(primary)["podIP"]
     kube.delete(primary)
-    eventually("it has a new address", lambda: status(primary).get("podIP") not in (None, old_address), 60)
+    wait_until(lambda: status(primary).get("podIP") not in (None, old_address), "it has a new address", 60)
     # More than the status can lag behind: the load offers 150 writes a second.
     enough = written() + 1000
-    eventually("the load writes again", lambda: written() > enough, 40)
+    wait_until(lambda: written() > enough, "the load writes again", 40)

@@ -5,7 +5,8 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.lab import Lab, eventually
+from tests.e2e.lab import Lab
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 
@@ -75,10 +76,10 @@ def test_a_partition_that_does_not_fit_the_cluster_is_refused(
 ) -> None:
     cluster = _manifest("RaftCluster", "demo", {"replicas": 3})
     assert _apply(world_lab, namespace, tmp_path, cluster)[0] == 0
-    eventually("a leader", lambda: world_lab.status_of("raft", "demo", namespace).get("leader"), 40)
+    wait_until(lambda: world_lab.status_of("raft", "demo", namespace).get("leader"), "a leader", 40)
     bad = _partition(topology={"type": "isolate", "with": {"members": ["demo-7"]}})
     assert _apply(world_lab, namespace, tmp_path, bad)[0] == 0
-    message = eventually("the refusal", lambda: _refusal(world_lab, namespace, "networkpartition", "bad"), 5)
+    message = wait_until(lambda: _refusal(world_lab, namespace, "networkpartition", "bad"), "the refusal", 5)
     assert "demo-7" in message
 
 
@@ -101,13 +102,13 @@ def test_a_second_scenario_on_one_cluster_is_refused(world_lab: Lab, namespace: 
         "expect": [{"check": "linearizable"}],
     }
     assert _apply(world_lab, namespace, tmp_path, _manifest("Scenario", "one", spec))[0] == 0
-    eventually(
-        "the first is under way",
+    wait_until(
         lambda: world_lab.status_of("scenario", "one", namespace).get("phase") in ("Deploy", "Healthy"),
+        "the first is under way",
         20,
     )
     assert _apply(world_lab, namespace, tmp_path, _manifest("Scenario", "two", spec))[0] == 0
-    message = eventually("the refusal", lambda: _refusal(world_lab, namespace, "scenario", "two"), 5)
+    message = wait_until(lambda: _refusal(world_lab, namespace, "scenario", "two"), "the refusal", 5)
     assert "one" in message
 
 
@@ -122,7 +123,7 @@ def test_a_scenario_is_refused_for_what_it_would_create(
         "expect": [{"check": "linearizable"}],
     }
     assert _apply(world_lab, namespace, tmp_path, _manifest("Scenario", "wrong", spec))[0] == 0
-    message = eventually("the refusal", lambda: _refusal(world_lab, namespace, "scenario", "wrong"), 10)
+    message = wait_until(lambda: _refusal(world_lab, namespace, "scenario", "wrong"), "the refusal", 10)
     for expected in ("there is no RaftCluster nobody", "replicas must be odd", "triangle"):
         assert expected in message
 
@@ -131,8 +132,8 @@ def test_a_namespace_without_the_label_is_left_alone(world_lab: Lab, tmp_path: P
     world_lab.make_namespace("unlabelled", {})
     try:
         assert _apply(world_lab, "unlabelled", tmp_path, _partition())[0] == 0
-        message = eventually(
-            "the refusal", lambda: _refusal(world_lab, "unlabelled", "networkpartition", "bad"), 5
+        message = wait_until(
+            lambda: _refusal(world_lab, "unlabelled", "networkpartition", "bad"), "the refusal", 5
         )
         assert "faultlab.dev/chaos" in message
     finally:

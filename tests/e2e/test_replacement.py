@@ -18,7 +18,8 @@ from tests.e2e.clusters import (
     status,
     uids,
 )
-from tests.e2e.lab import Lab, eventually
+from tests.e2e.lab import Lab
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 REPLACED_WITHIN_S = 120
@@ -54,7 +55,7 @@ def _lose_volume(lab: Lab, namespace: str, member: str) -> None:
         found = kube.find(claim)
         return found is not None and found["metadata"]["uid"] != before
 
-    eventually("there is another volume", is_another, 60)
+    wait_until(is_another, "there is another volume", 60)
 
 
 def _id_of(lab: Lab, namespace: str, member: str) -> str:
@@ -75,10 +76,10 @@ def _await_replacement(lab: Lab, namespace: str, member: str) -> None:
         return any(f"new: {member}#" in text for text in events(lab, namespace, "MembershipChanged"))
 
     try:
-        eventually("it is a voter again", is_replaced, REPLACED_WITHIN_S)
+        wait_until(is_replaced, "it is a voter again", REPLACED_WITHIN_S)
     except AssertionError as error:
         raise AssertionError(f"{error}; {read_condition(lab, namespace, 'MembershipSettled')}") from error
-    eventually("the new member is in an Event", is_announced)
+    wait_until(is_announced, "the new member is in an Event")
 
 
 @pytest.mark.timeout(300)
@@ -87,7 +88,7 @@ def test_a_member_without_its_data_is_refused_and_replaced_and_nothing_is_lost(
 ) -> None:
     """One member loses its volume. Once it is replaced, another finds its log damaged."""
     start(world_lab, namespace)
-    eventually("it has begun", lambda: holds_now(world_lab, namespace, "Initialized"), 10)
+    wait_until(lambda: holds_now(world_lab, namespace, "Initialized"), "it has begun", 10)
     begin_load(world_lab, namespace, BRISK)
     for member, lose_data, why in (
         ("demo-1", _lose_volume, "must not come back under this id"),
@@ -106,13 +107,13 @@ def test_a_member_without_its_data_is_refused_and_replaced_and_nothing_is_lost(
 
 def test_nobody_is_replaced_where_no_majority_is_left_to_decide_it(world_lab: Lab, namespace: str) -> None:
     start(world_lab, namespace)
-    eventually("it has begun", lambda: holds_now(world_lab, namespace, "Initialized"), 10)
+    wait_until(lambda: holds_now(world_lab, namespace, "Initialized"), "it has begun", 10)
     for member in ("demo-1", "demo-2"):
         world_lab.in_volume(member, namespace, DAMAGE)
     for member in ("demo-1", "demo-2"):
         _delete_pod(world_lab, namespace, member)
     blocked = lambda: read_condition(world_lab, namespace, "MembershipSettled")[1] == "ReplacementBlocked"  # noqa: E731
-    eventually("it says that it cannot replace them", blocked, 60)
+    wait_until(blocked, "it says that it cannot replace them", 60)
     assert "not a majority" in read_condition(world_lab, namespace, "MembershipSettled")[2]
     ids = {each["id"] for each in status(world_lab, namespace)["configuration"]["voters"]}
     assert ids == {f"{NAME}-{index}" for index in range(3)}

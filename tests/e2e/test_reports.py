@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab, eventually
+from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 QUICK = ROOT / "tests" / "e2e" / "scenarios" / "quick.yaml"
@@ -27,11 +28,11 @@ def test_an_applied_run_is_undisturbed_by_a_second_and_reported_also_after_its_s
     early = world_lab.faultlab("report", NAME, "-n", namespace, "--no-open")
     assert early.returncode == 2
     assert "Traceback" not in early.stderr
-    eventually("the run is under way", lambda: phase() not in (None, "Pending"), 60)
+    wait_until(lambda: phase() not in (None, "Pending"), "the run is under way", 60)
     second = world_lab.faultlab("run", str(QUICK), "-n", namespace, "--out", str(tmp_path / "refused"))
     assert second.returncode == 2
     assert "is running" in second.stderr
-    eventually("the run is Done", lambda: phase() == "Done", 110)
+    wait_until(lambda: phase() == "Done", "the run is Done", 110)
     verdict = _report(world_lab, namespace, tmp_path / "first")
     assert verdict["verdict"] == "Pass"
     deleted = world_lab.faultlab("delete", "scenario", NAME, "-n", namespace)

@@ -22,7 +22,8 @@ from tests.e2e.clusters import (
     start,
     uids,
 )
-from tests.e2e.lab import Lab, eventually
+from tests.e2e.lab import Lab
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 MEMBERS = ("demo-0", "demo-1", "demo-2")
@@ -98,12 +99,12 @@ def test_no_acknowledged_write_is_lost_over_a_rollout_under_load(
     with _watched(world_lab, namespace) as seen:
         world_lab.put(namespace, cluster(electionTimeout="600ms"))
         began = time.monotonic()
-        eventually("it is rolled out", lambda: _rolled_out(world_lab, namespace), ROLLS_WITHIN_S)
+        wait_until(lambda: _rolled_out(world_lab, namespace), "it is rolled out", ROLLS_WITHIN_S)
         print(f"rolled out in {time.monotonic() - began:.1f} s: {', '.join(seen.order)}")
     after = load_status(world_lab, namespace)["ok"]
     # Six operations in ten are writes; a rollout on a quiet machine is over before there are enough of them.
     enough = max(after + 200, 2 * ACKNOWLEDGED)
-    eventually("it goes on", lambda: load_status(world_lab, namespace)["ok"] > enough, 60)
+    wait_until(lambda: load_status(world_lab, namespace)["ok"] > enough, "it goes on", 60)
 
     assert sorted(seen.order) == sorted(MEMBERS), "each member is restarted exactly once"
     before_the_last = list(zip(seen.order, seen.leader_at, strict=True))[:-1]
@@ -123,10 +124,10 @@ def test_a_rollout_goes_on_where_an_operator_left_it(world_lab: Lab, namespace: 
     before = uids(world_lab, namespace)
     with _watched(world_lab, namespace) as seen:
         world_lab.put(namespace, cluster(electionTimeout="600ms"))
-        eventually("the first member is replaced", lambda: seen.order, 30)
+        wait_until(lambda: seen.order, "the first member is replaced", 30)
         with world_lab.operator_away():
-            eventually("all pods are there", lambda: len(uids(world_lab, namespace)) == len(MEMBERS), 30)
-        eventually("it is rolled out", lambda: _rolled_out(world_lab, namespace), ROLLS_WITHIN_S)
+            wait_until(lambda: len(uids(world_lab, namespace)) == len(MEMBERS), "all pods are there", 30)
+        wait_until(lambda: _rolled_out(world_lab, namespace), "it is rolled out", ROLLS_WITHIN_S)
     assert sorted(seen.order) == sorted(MEMBERS), "each member is restarted exactly once"
     assert not set(before.values()) & set(uids(world_lab, namespace).values())
 
@@ -142,17 +143,17 @@ def test_an_image_that_does_not_exist_costs_one_member_and_a_corrected_spec_goes
         found = world_lab.condition("raft", NAME, "RolledOut", namespace) or {}
         return str(found["message"]) if found.get("reason") == "RolloutStuck" else ""
 
-    message = eventually("the rollout says that it is stuck", stuck, 60)
+    message = wait_until(stuck, "the rollout says that it is stuck", 60)
     assert "0 of 3 members run the new template" in message
     assert "correct" in message
     assert world_lab.holds("raft", NAME, "Available", namespace)
     left = [name for name, uid in uids(world_lab, namespace).items() if before[name] == uid]
     assert len(left) == len(MEMBERS) - 1, "the others go on as they were"
-    eventually("the Event RolloutStuck", lambda: events(world_lab, namespace, "RolloutStuck"))
+    wait_until(lambda: events(world_lab, namespace, "RolloutStuck"), "the Event RolloutStuck")
 
     # Without `image` again: fields that an apply no longer names are given up.
     world_lab.put(namespace, cluster())
-    eventually("the cluster is as it was", lambda: _rolled_out(world_lab, namespace), ROLLS_WITHIN_S)
+    wait_until(lambda: _rolled_out(world_lab, namespace), "the cluster is as it was", ROLLS_WITHIN_S)
     assert {name: uid for name, uid in uids(world_lab, namespace).items() if name in left} == {
         name: before[name] for name in left
     }, "whoever had the right template is left alone"
@@ -174,6 +175,6 @@ def test_a_stateful_set_that_somebody_scaled_is_put_right_at_once(world_lab: Lab
         stateful_set = world_lab.object("statefulset", NAME, namespace)
         return bool(stateful_set and stateful_set["spec"]["replicas"] == len(MEMBERS))
 
-    eventually("the number is put right", restored, 5)
-    eventually("the cluster is well", lambda: _rolled_out(world_lab, namespace), 60)
+    wait_until(restored, "the number is put right", 5)
+    wait_until(lambda: _rolled_out(world_lab, namespace), "the cluster is well", 60)
     assert claims(world_lab, namespace) == volumes

@@ -29,7 +29,8 @@ from tests.e2e.clusters import (
     status,
     uids,
 )
-from tests.e2e.lab import Lab, eventually
+from tests.e2e.lab import Lab
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 SETTLES_WITHIN_S = 90
@@ -45,7 +46,7 @@ def _settles(lab: Lab, namespace: str, members: int) -> None:
         return is_settled(lab, namespace, members)
 
     try:
-        eventually(f"{members} members decide", is_done, SETTLES_WITHIN_S)
+        wait_until(is_done, f"{members} members decide", SETTLES_WITHIN_S)
     except AssertionError as error:
         raise AssertionError(f"{error}; {read_condition(lab, namespace, 'MembershipSettled')}") from error
     print(f"{members} members decide after {time.monotonic() - began:.1f} s")
@@ -68,7 +69,7 @@ def _hand_over(lab: Lab, namespace: str, to: str) -> None:
         headers={"X-Faultlab-Key": proof},
         json={"to": to},
     )
-    eventually(f"{to} leads", lambda: status(lab, namespace).get("leader") == to, 10)
+    wait_until(lambda: status(lab, namespace).get("leader") == to, f"{to} leads", 10)
 
 
 def _member_events(lab: Lab, namespace: str, member: str, changes: int) -> list[dict[str, Any]]:
@@ -121,7 +122,7 @@ def test_three_become_five_and_five_three_under_load_and_nothing_is_lost(
     assert set(led[-2:]) <= set(first), (
         "the leader that was to go handed over before the configuration changed"
     )
-    eventually("volumes of the removed are gone", lambda: set(claims(world_lab, namespace)) == THREE, 30)
+    wait_until(lambda: set(claims(world_lab, namespace)) == THREE, "volumes of the removed are gone", 30)
     assert uids(world_lab, namespace) == first, "nobody else was restarted"
     assert not [text for text in events(world_lab, namespace, "LeaderLost") if text.split()[0] not in first]
     more_load(world_lab, namespace, 600)
@@ -135,7 +136,7 @@ def test_one_becomes_three_by_an_edit_and_three_one_again(world_lab: Lab, namesp
     first = _ids(world_lab, namespace)
     world_lab.put(namespace, cluster(replicas=1))
     _settles(world_lab, namespace, 1)
-    eventually("volumes are gone", lambda: set(claims(world_lab, namespace)) == {"data-demo-0"}, 30)
+    wait_until(lambda: set(claims(world_lab, namespace)) == {"data-demo-0"}, "volumes are gone", 30)
     world_lab.put(namespace, cluster(replicas=3))
     _settles(world_lab, namespace, 3)
     again = _ids(world_lab, namespace)
@@ -159,7 +160,7 @@ def _cut(groups: list[list[str]]) -> dict[str, Any]:
 def _begin_cut(lab: Lab, namespace: str, groups: list[list[str]]) -> None:
     lab.put(namespace, _cut(groups))
     observed = lambda: lab.holds("networkpartition", "cut", "EffectObserved", namespace)  # noqa: E731
-    eventually("the cut is proven", observed, 20)
+    wait_until(observed, "the cut is proven", 20)
 
 
 def _heal(lab: Lab, namespace: str) -> None:
@@ -173,13 +174,13 @@ def test_scaling_waits_while_nobody_has_a_majority_and_finishes_after_the_heal(
     start(world_lab, namespace)
     before = uids(world_lab, namespace)
     _begin_cut(world_lab, namespace, [["demo-0"], ["demo-1"], ["demo-2"]])
-    eventually("nobody leads", lambda: not status(world_lab, namespace).get("leader"), 20)
+    wait_until(lambda: not status(world_lab, namespace).get("leader"), "nobody leads", 20)
     scale(world_lab, namespace, 5)
 
     def is_blocked() -> bool:
         return "no leader has a majority" in read_condition(world_lab, namespace, "MembershipSettled")[2]
 
-    eventually("it says what it waits for", is_blocked, 20)
+    wait_until(is_blocked, "it says what it waits for", 20)
     assert uids(world_lab, namespace) == before
     _heal(world_lab, namespace)
     _settles(world_lab, namespace, 5)
@@ -211,9 +212,9 @@ def test_a_change_of_members_goes_on_where_an_operator_left_it(world_lab: Lab, n
         configuration = status_now.get("configuration") or {}
         return sum(len(configuration.get(group, ())) for group in ("voters", "learners")) >= 5
 
-    eventually("the leader was told", knows_five, 20)
+    wait_until(knows_five, "the leader was told", 20)
     with world_lab.operator_away():
         scale(world_lab, namespace, 3)
     _settles(world_lab, namespace, 3)
     assert uids(world_lab, namespace) == before
-    eventually("no volume is left over", lambda: set(claims(world_lab, namespace)) == THREE, 30)
+    wait_until(lambda: set(claims(world_lab, namespace)) == THREE, "no volume is left over", 30)

@@ -18,7 +18,8 @@ from tests.e2e.clusters import (
     start,
     status,
 )
-from tests.e2e.lab import Lab, eventually
+from tests.e2e.lab import Lab
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 PREFERRED = "demo-2"
@@ -64,20 +65,20 @@ def test_a_cluster_with_every_setting_serves_whoever_logs_in(
         clientAuth={"secretName": "demo-users"},
     )
     leads = lambda: status(world_lab, namespace).get("leader") == PREFERRED  # noqa: E731
-    eventually("the preferred member leads", leads, 30)
+    wait_until(leads, "the preferred member leads", 30)
 
     world_lab.put(namespace, _load("stranger"))
     world_lab.put(namespace, _load(NAME, clientAuth={"secretName": "demo-login"}))
-    eventually("who logs in is served", lambda: _ok(world_lab, namespace) > 500, 60)
+    wait_until(lambda: _ok(world_lab, namespace) > 500, "who logs in is served", 60)
     stranger = world_lab.status_of("loadtest", "stranger", namespace)
     assert not stranger.get("ok"), stranger
 
     def has_snapshot() -> bool:
         return bool((world_lab.member(PREFERRED, namespace) or {}).get("snapshotIndex"))
 
-    eventually("the log is cut behind a snapshot", has_snapshot, 90)
+    wait_until(has_snapshot, "the log is cut behind a snapshot", 90)
     scale(world_lab, namespace, 5)
-    eventually("new members go on from it", lambda: is_settled(world_lab, namespace, 5), 90)
+    wait_until(lambda: is_settled(world_lab, namespace, 5), "new members go on from it", 90)
     joined = world_lab.member("demo-4", namespace)
     assert joined is not None
     assert joined["firstIndex"] > 1, "it was sent what had been dropped from the log"

@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.e2e.lab import ROOT, Lab, eventually
+from tests.e2e.lab import ROOT, Lab
 from tests.e2e.reader import Reader
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 SHOP = ROOT / "examples" / "shop"
@@ -59,7 +60,7 @@ class Visitor:
         assert "faultlab.dev/chaos=enabled" in tried.stdout, tried.stderr
         assert not self._lab.objects("scenarios", self._namespace)
         self.apply("allow-faults.yaml")
-        eventually("the web server listens", lambda: listens(self._lab, self._namespace), 120)
+        wait_until(lambda: listens(self._lab, self._namespace), "the web server listens", 120)
 
     def run(self, *options: str) -> tuple[int, str]:
         arguments = ("--locustfile", str(SHOP / "locustfile.py"), "--out", str(self._folder / "results"))
@@ -103,7 +104,7 @@ def test_four_weaknesses_are_found_and_mended(world_lab: Lab, tmp_path: Path) ->
         reader.type("faultlab get pods -n shop")
         reader.type("faultlab try shop")
         reader.type("faultlab apply -f examples/shop/allow-faults.yaml")
-        eventually("the web server listens", lambda: listens(world_lab, "shop"), 120)
+        wait_until(lambda: listens(world_lab, "shop"), "the web server listens", 120)
         said = reader.type(run, exits=1)
         verdicts = said.partition("All scenarios:\n")[2].splitlines()[:7]
         assert len(verdicts) == 7, said
@@ -114,7 +115,7 @@ def test_four_weaknesses_are_found_and_mended(world_lab: Lab, tmp_path: Path) ->
 
         reader.type("faultlab apply -f examples/shop/mended.yaml")
         reader.type("faultlab delete pod database-0 -n shop")
-        eventually("the new pods are ready", lambda: is_mended(world_lab), 240)
+        wait_until(lambda: is_mended(world_lab), "the new pods are ready", 240)
         reader.type(run)
     finally:
         reader.type("faultlab delete namespace shop")

@@ -10,7 +10,6 @@ import shutil
 import signal
 import ssl
 import subprocess
-import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable
@@ -18,6 +17,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from tests.support.free_ports import free_ports
+from tests.support.polling import wait_until
 
 STARTS_WITHIN_S = 60.0
 TOKEN = "tests-only"
@@ -166,18 +166,14 @@ class RealApi:
         return any(item["type"] == "Established" and item["status"] == "True" for item in conditions)
 
     def until(self, done: Callable[[], object]) -> None:
-        """Waits for a condition; fails where a process ends or the deadline passes before it."""
-        deadline = time.monotonic() + STARTS_WITHIN_S
-        while True:
-            try:
-                if done():
-                    return
-            except OSError:
-                pass
+        """Waits for a condition. Fails at once if one of the servers ends."""
+
+        def is_done() -> object:
             ended = [process.args for process in self._processes if process.poll() is not None]
             assert not ended, f"{ended} ended; see the logs in {self._folder}"
-            assert time.monotonic() < deadline, f"not so within {STARTS_WITHIN_S} s; see {self._folder}"
-            time.sleep(0.1)
+            return done()
+
+        wait_until(is_done, f"{done} (the logs are in {self._folder})", STARTS_WITHIN_S, ignoring=OSError)
 
 
 def _program(variable: str, name: str) -> str | None:

@@ -26,7 +26,8 @@ from faultlab_chaos.contract.wire import HttpInjection, RelayedPod
 from faultlab_chaos.injectors.http.diversion import Diversion, table_names
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 
-from tests.unit.chaos.pod_lab import Node, Pod, until
+from tests.support.polling import until
+from tests.unit.chaos.pod_lab import Node, Pod
 
 PORT = 8080
 OWNER = "test"
@@ -152,7 +153,7 @@ async def lab(machine: Node) -> AsyncIterator[Lab]:
         if machine.agent is not None:
             await machine.put(OWNER)
             await machine.put("run")
-        await until("the relay has ended", lambda: not made.relays())
+        await until(lambda: not made.relays(), "the relay has ended")
         assert not made.pod.inside(table_names)
 
 
@@ -167,7 +168,7 @@ async def test_new_connections_meet_an_http_fault_until_it_heals(lab: Lab) -> No
 
     held = lab.connect()
     held.request("GET", "/held")
-    await until("the server has the request", lambda: len(lab.server.callers) == 6)
+    await until(lambda: len(lab.server.callers) == 6, "the server has the request")
     await lab.node.put(OWNER)
     report = (await lab.state(lambda state: not state.applied)).relay
     assert (report.seen, report.matched, report.affected, report.local) == (9, 4, 4, 4)
@@ -277,16 +278,16 @@ async def test_an_http_fault_ends_with_its_lease_while_the_agent_is_stopped_and_
     lab.node.agent.send_signal(signal.SIGSTOP)
     pooled = lab.connect()
     assert get(pooled) == 503
-    await until("the rule ends", lambda: get(pooled) == 200)
+    await until(lambda: get(pooled) == 200, "the rule ends")
     await until(
-        "the diversion ends", lambda: get(lab.connect()) and lab.server.callers[-1] == lab.caller.address
+        lambda: get(lab.connect()) and lab.server.callers[-1] == lab.caller.address, "the diversion ends"
     )
     lab.node.agent.send_signal(signal.SIGCONT)
 
     await lab.inject(lab.fault("next"))
     assert get(lab.connect()) == 503
     lab.node.end_agent(signal.SIGKILL)
-    await until("the table is gone", lambda: not lab.pod.inside(table_names))
+    await until(lambda: not lab.pod.inside(table_names), "the table is gone")
     assert get(lab.connect()) == 200
 
 

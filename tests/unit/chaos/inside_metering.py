@@ -17,8 +17,9 @@ from faultlab_chaos.contract.wire import PodRef
 from faultlab_chaos.metering.messages import ONE_GO_S
 from faultlab_chaos.metering.tap import FRAMES
 
+from tests.support.polling import until
 from tests.unit.chaos.network_lab import NetworkLab
-from tests.unit.chaos.pod_lab import Node, until
+from tests.unit.chaos.pod_lab import Node
 
 PORT = 8080
 
@@ -141,4 +142,4 @@ async def test_a_meter_ends_when_it_is_no_longer_asked_for_and_a_missing_pod_say
     assert taps() >= 1
     readings = await meter.read(PodRef("faultlab", "gone", "containerd://gone"))
     assert readings["gone"].problem
-    await until("the tap is closed", lambda: taps() == 0)
+    await until(lambda: taps() == 0, "the tap is closed")

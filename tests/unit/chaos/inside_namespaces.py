@@ -22,7 +22,8 @@ from faultlab_chaos.agent.probes import Probes
 from faultlab_chaos.contract import wire
 from faultlab_chaos.injectors.partition.injector import PartitionInjector
 
-from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, deaf, injection, until
+from tests.support.polling import until
+from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, deaf, injection
 
 OWNER = "operator"
 ARRIVAL_S = 0.1
@@ -155,7 +156,7 @@ async def test_a_renewal_after_the_lease_has_ended_cuts_again(node: Node) -> Non
     wanted = injection("late", deaf(b, a), lease_ms=2000)
     await node.put(OWNER, wanted)
     with a.datagram_socket() as sender, b.datagram_socket() as receiver:
-        await until("b hears a again", lambda: arrives(sender, receiver))
+        await until(lambda: arrives(sender, receiver), "b hears a again")
         await node.put(OWNER, wanted)
         assert not arrives(sender, receiver)
 
@@ -164,7 +165,7 @@ async def test_an_empty_table_is_swept_after_its_lease(node: Node) -> None:
     a, b, _ = node.pods
     await node.put(OWNER, injection("forgotten", deaf(b, a), lease_ms=500))
     assert len(b.tables()) == 1
-    await until("the table is gone", lambda: not b.tables(), deadline_s=6)
+    await until(lambda: not b.tables(), "the table is gone", within_s=6)
 
 
 async def test_a_changed_injection_replaces_the_sources(node: Node) -> None:
@@ -236,7 +237,7 @@ async def test_a_new_agent_removes_the_expired_tables_of_a_dead_one(node: Node) 
     await node.put(OWNER, injection("expired", deaf(b, a), lease_ms=500))
     node.end_agent(signal.SIGKILL)
     with a.datagram_socket() as sender, b.datagram_socket() as receiver:
-        await until("b hears a again", lambda: arrives(sender, receiver))
+        await until(lambda: arrives(sender, receiver), "b hears a again")
     assert len(b.tables()) == 1
     await node.start_agent()
     assert b.tables() == set()
@@ -270,7 +271,7 @@ async def test_a_request_to_a_stopped_agent_is_applied_later_only_if_still_valid
     valid_until_ms = clock_ms + valid_ms if valid_ms else 0
     wanted = wire.WantedInjections(OWNER, (injection("ghost", deaf(b, a)),), valid_until_ms)
     asked = asyncio.create_task(node.call("PUT", "/v1/injections", wanted))
-    await until("it is too late", lambda: time.monotonic() * 1000 > clock_ms + 400)
+    await until(lambda: time.monotonic() * 1000 > clock_ms + 400, "it is too late")
     assert not asked.done()
     node.agent.send_signal(signal.SIGCONT)
     status, answer = await asked
@@ -365,7 +366,7 @@ async def test_a_dead_pods_network_goes_though_it_was_cut_and_probed(node: Node)
     await node.probe([(a, b)])
     b.process.kill()
     b.process.wait()
-    await until("the veth is gone", lambda: b.veth not in {name for _, name in socket.if_nameindex()})
+    await until(lambda: b.veth not in {name for _, name in socket.if_nameindex()}, "the veth is gone")
     assert await node.active() == []
 
 
@@ -382,7 +383,7 @@ async def test_no_thread_of_the_agent_stays_in_a_pods_network(node: Node) -> Non
                 found.add(os.readlink(thread / "ns/net"))
         return found
 
-    await until("all threads are at home", lambda: networks() == {os.readlink("/proc/self/ns/net")})
+    await until(lambda: networks() == {os.readlink("/proc/self/ns/net")}, "all threads are at home")
 
 
 async def test_datagrams_that_cannot_be_sent_are_reported(node: Node) -> None:
@@ -423,7 +424,7 @@ async def test_a_probe_socket_that_nobody_collects_is_closed_after_its_lifetime(
         assert not opened.error
         await asyncio.sleep(0.1)
         before = set(os.listdir("/proc/self/fd"))
-        await until("the socket is closed", lambda: set(os.listdir("/proc/self/fd")) < before)
+        await until(lambda: set(os.listdir("/proc/self/fd")) < before, "the socket is closed")
         late = await probes.collect(wire.CollectProbes((opened.socket_id,), 0))
         assert late.received == {}
 

@@ -25,8 +25,9 @@ from faultlab_chaos.traffic import dns
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.resource import ServiceAt
 
+from tests.support.polling import until
 from tests.unit.chaos.network_lab import NetworkLab, interfaces
-from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, Pod, deaf, injection, until
+from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, Pod, deaf, injection
 
 EVERYTHING = {"percent": "100"}
 EFFECTS = {
@@ -300,7 +301,7 @@ async def test_a_neighbour_that_another_fault_keeps_down_does_not_prevent_the_pr
     await lab.inject(fault)
     await lab.node.put("other", wire.ProcessInjection("kill", 60_000, killed=(victim.ref,), unseen=True))
     try:
-        await until("it is dead", lambda: not os.path.exists(f"/proc/{victim.process.pid}/ns/net"))
+        await until(lambda: not os.path.exists(f"/proc/{victim.process.pid}/ns/net"), "it is dead")
         assert "none on 5 edges nearby" in await lab.proven(fault)
     finally:
         await lab.node.put("other")
@@ -318,7 +319,7 @@ async def test_random_injections_and_heals_leave_nothing_behind(lab: NetworkLab)
         await lab.inject(*(lab.fault(of={"members": [pod]}, **{name: EFFECTS[name]}) for pod, name in drawn))
     assert (await lab.node.ask(wire.Leftovers, "GET", "/v1/leftovers")).leftovers == ()
     await lab.inject()
-    await until("all is gone", lambda: not any(map(interfaces, pods)) and descriptors() < before)
+    await until(lambda: not any(map(interfaces, pods)) and descriptors() < before, "all is gone")
 
 
 @pytest.mark.parametrize("stopped", ["agent", "shaper", "agent shaper"])
@@ -333,10 +334,10 @@ async def test_the_lease_ends_the_fault_while_processes_are_stopped(lab: Network
     try:
         for name in stopped.split():
             os.kill(pids[name], signal.SIGSTOP)
-        await until("packets pass", lambda: passes(a, b), 2.5)
+        await until(lambda: passes(a, b), "packets pass", 2.5)
         if stopped == "agent shaper":
             os.kill(pids["agent"], signal.SIGCONT)
-        await until("the interface is gone", lambda: not interfaces(b))
+        await until(lambda: not interfaces(b), "the interface is gone")
     finally:
         os.kill(pids["agent"], signal.SIGCONT)
 
@@ -349,7 +350,7 @@ async def test_a_killed_shaper_or_agent_ends_the_fault_long_before_its_lease(lab
         assert not passes(a, b)
         measured = await lab.measure(fault)
         kill()
-        await until("nothing is left", lambda: passes(a, b) and not interfaces(b))
+        await until(lambda: passes(a, b) and not interfaces(b), "nothing is left")
     assert "while an agent or its shaper was restarted" in (measured or "")
     assert fault.status.as_requested is False
 
@@ -428,10 +429,7 @@ async def test_a_cut_to_a_host_is_proven_by_real_packets_alone(
 
 
 async def eventually_proven(lab: NetworkLab, fault: Any, active: bool) -> str:
-    deadline = time.monotonic() + 15
-    while not (proof := await lab.prove(fault, active)).holds:
-        assert time.monotonic() < deadline, proof.said
-        await asyncio.sleep(0.05)
+    proof = await until(lambda: lab.prove(fault, active), holds=lambda proof: proof.holds)
     return proof.said
 
 
@@ -503,14 +501,14 @@ async def test_a_cut_to_a_host_ends_without_anybodys_help(lab: NetworkLab, outsi
     try:
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
-        await until("the lease has ended", lambda: reaches(a, outside, HOST, 0.05))
+        await until(lambda: reaches(a, outside, HOST, 0.05), "the lease has ended")
     finally:
         os.kill(pids[0], signal.SIGCONT)
-    await until("the agent has replaced the stopped shaper", lambda: not interfaces(a))
+    await until(lambda: not interfaces(a), "the agent has replaced the stopped shaper")
     await lab.inject(fault)
     assert not reaches(a, outside, HOST, 0.1)
     lab.node.end_agent(signal.SIGKILL)
-    await until("nothing is left", lambda: reaches(a, outside, HOST, 0.05) and not interfaces(a))
+    await until(lambda: reaches(a, outside, HOST, 0.05) and not interfaces(a), "nothing is left")
 
 
 async def test_the_longest_lists_of_hosts_fit_and_invalid_ones_are_refused(

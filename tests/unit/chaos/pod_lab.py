@@ -41,15 +41,6 @@ _NO_DUPLICATES = 0x02
 """IFA_F_NODAD: the address is used at once, not after a second in which another might claim it."""
 
 
-async def until(what: str, condition: Callable[[], bool], deadline_s: float = TIMEOUT_S) -> float:
-    """Waits for a condition; the seconds that it took. Fails with `what` at the deadline."""
-    started = time.monotonic()
-    while not condition():
-        assert time.monotonic() - started < deadline_s, f"not within {deadline_s} s: {what}"
-        await asyncio.sleep(0.01)
-    return time.monotonic() - started
-
-
 class Pod:
     """A process in a network of its own, on the node's bridge, with an address of each family."""
 

@@ -7,7 +7,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator
@@ -19,10 +18,10 @@ import yaml
 
 from faultlab.contract.observatory import TOKEN_HEADER
 
+from tests.support.polling import wait_until
 from tests.unit.charts.chart_cluster import Cluster
 from tests.unit.charts.chart_lab import NAMESPACE, ROOT, Object
 
-WITHIN_S = 30.0
 REFUSED = re.compile(r"(?<!\d,)\b40[13]\b|forbidden|not enough permissions", re.IGNORECASE)
 """In a line of the log, whose time may end in ,401 or ,403."""
 
@@ -54,11 +53,13 @@ class Operator:
             )
 
     def until(self, done: Callable[[], object], what: str) -> None:
-        deadline = time.monotonic() + WITHIN_S
-        while not done():
-            assert self._process.poll() is None, f"the operator ended:\n{self.log()}"
-            assert time.monotonic() < deadline, f"{what}: not within {WITHIN_S} s:\n{self.log()}"
-            time.sleep(0.1)
+        """Waits for a condition. Fails at once if the operator ends, and adds its log to a failure."""
+        try:
+            wait_until(lambda: done() or self._process.poll() is not None, what)
+            assert self._process.poll() is None, "the operator ended"
+        except AssertionError as error:
+            error.add_note(self.log())
+            raise
 
     def log(self) -> str:
         return self._log.read_text()

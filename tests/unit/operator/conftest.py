@@ -1,11 +1,10 @@
 import asyncio
-from collections.abc import AsyncIterator, Callable
-from typing import Any
+from collections.abc import AsyncIterator
 
 import aiohttp
 import pytest
 
-from tests.unit.operator.fake_members import FakeMember, configured, started, until
+from tests.unit.operator.fake_members import FakeMember, configured, started
 from tests.unit.operator.idle_time import skip_idle_time
 
 
@@ -22,11 +21,6 @@ async def members() -> AsyncIterator[list[FakeMember]]:
 async def http() -> AsyncIterator[aiohttp.ClientSession]:
     async with aiohttp.ClientSession() as session:
         yield session
-
-
-@pytest.fixture(name="until")
-def _until() -> Callable[..., Any]:
-    return until
 
 
 @pytest.fixture

@@ -20,17 +20,6 @@ from faultlab.contract.member import (
 from tests.support.free_ports import free_port
 
 
-async def until(true: Callable[[], Any], within_s: float = 10.0) -> Any:
-    """What `true()` gives once it is truthy; fails when it is not in time."""
-    deadline = asyncio.get_running_loop().time() + within_s
-    while True:
-        value = true()
-        if value:
-            return value
-        assert asyncio.get_running_loop().time() < deadline, f"not within {within_s} s"
-        await asyncio.sleep(0.01)
-
-
 def configured(index: int, voters: Sequence[str], **groups: Sequence[str]) -> ConfigurationStatus:
     """A configuration by the members' ids."""
 

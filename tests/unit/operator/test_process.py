@@ -19,7 +19,7 @@ from faultlab import __version__
 from faultlab_operator.core.settings import Settings
 
 from tests.support.free_ports import free_ports
-from tests.unit.operator.fake_members import until
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, TOKEN, find, resource_of, serving
 
 pytestmark = pytest.mark.slow

@@ -10,6 +10,7 @@ from faultlab_operator.core.images import DEFAULT_IMAGE, PullPolicies
 from faultlab_operator.loads.pod import load_children
 from faultlab_operator.systems import SYSTEMS
 
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 
 OWN = "registry.example.com/team/faultlab:1"
@@ -54,7 +55,7 @@ def containers(lab: Lab) -> list[dict[str, Any]]:
 @pytest.mark.slow
 @pytest.mark.parametrize("policy", SETTINGS)
 async def test_every_system_gets_the_policy_and_its_servers_are_still_pulled(
-    policy: str, members: list[Any], until: Any
+    policy: str, members: list[Any]
 ) -> None:
     settings = SETTINGS[policy]
     kinds = sorted(SYSTEMS.keys() - {"ExistingSystem"})

@@ -4,8 +4,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -16,16 +14,11 @@ from faultlab_pytest.clients import redirected
 from faultlab_pytest.errors import FaultlabError
 from faultlab_pytest.process import Process
 
+from tests.support.polling import wait_until
+
 
 def python(code: str) -> str:
     return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
-
-
-def eventually(holds: Callable[[], object]) -> None:
-    deadline = time.monotonic() + 30
-    while not holds():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 def is_gone(pid: int) -> bool:
@@ -93,15 +86,15 @@ def test_a_program_cleans_up_and_its_children_end_when_its_owner_is_killed(tmp_p
         f"kept = Process(['sh', '-c', {script!r}], pathlib.Path({str(log)!r}), grace_s=30); sys.stdin.read()"
     )
     with subprocess.Popen([sys.executable, "-c", code], stdin=subprocess.PIPE) as owner:
-        eventually(lambda: log.exists() and log.read_text().endswith("\n"))
+        wait_until(lambda: log.exists() and log.read_text().endswith("\n"))
         child = int(log.read_text())
         owner.kill()
-    eventually(lambda: is_gone(child) and "cleaned" in log.read_text())
+    wait_until(lambda: is_gone(child) and "cleaned" in log.read_text())
 
 
 def test_a_program_that_ignores_sigterm_is_killed(tmp_path: Path) -> None:
     process = Process(["sh", "-c", "trap '' TERM; echo ready; sleep 60"], tmp_path / "log", grace_s=0.05)
-    eventually(lambda: process.output)
+    wait_until(lambda: process.output)
     assert process.stop() == 128 + signal.SIGKILL
     assert not process.crashed
 

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -22,6 +22,7 @@ from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import started_ticks, threads_of
 
 from tests.support.concurrently import concurrently
+from tests.support.polling import wait_until
 
 POD = PodRef("lab", "demo-0", "embedded://demo-0")
 LEASE_MS, RENEWAL_S = 3000, 1.6
@@ -97,13 +98,6 @@ def injector(pods: Pods) -> Iterator[ProcessInjector]:
         made.close()
 
 
-def until(is_so: Callable[[], bool], what: str, seconds: float = 2 * TIMEOUT_S) -> None:
-    deadline = time.monotonic() + seconds
-    while not is_so():
-        assert time.monotonic() < deadline, f"never {what}"
-        time.sleep(0.005)
-
-
 def one(states: list[InjectionState]) -> InjectionState:
     (state,) = states
     return state
@@ -114,7 +108,7 @@ def test_a_container_is_paused_with_all_its_threads_and_children_until_its_lease
     pods: Pods,
 ) -> None:
     process = pods.start(TREE)
-    until(lambda: len(threads_of(process)) == 6, "started its threads and its child")
+    wait_until(lambda: len(threads_of(process)) == 6, "started its threads and its child")
     pause = ProcessInjection("f", LEASE_MS, held=(POD,))
     with injector(pods) as agent:
         agent.tidy()
@@ -126,7 +120,7 @@ def test_a_container_is_paused_with_all_its_threads_and_children_until_its_lease
         renewed = time.monotonic()
         time.sleep(RENEWAL_S)
         assert state_of(process) == "t", "the lease was renewed"
-        until(lambda: state_of(process) != "t", "ended with its lease", TIMEOUT_S)
+        wait_until(lambda: state_of(process) != "t", "ended with its lease", TIMEOUT_S)
         # The agent counts the lease from a little later than its tracer.
         time.sleep(max(0.0, renewed + LEASE_MS / 1000 - time.monotonic()))
         assert agent.active() == []
@@ -152,24 +146,24 @@ time.sleep(60)
         assert killed.stdout.readline() == b"held\n"
         assert state_of(process) == "t"
         killed.kill()
-    until(lambda: state_of(process) != "t", "let go by the kernel")
+    wait_until(lambda: state_of(process) != "t", "let go by the kernel")
 
 
 def test_a_process_is_held_exactly_at_its_mark(pods: Pods, tmp_path: Path) -> None:
     output = tmp_path / "out"
     process = pods.start(MARKS, output)
     pause = ProcessInjection("f", 60_000, held=(POD,), mark=True)
-    until(lambda: len(output.read_bytes()) > 100, "at work")
+    wait_until(lambda: len(output.read_bytes()) > 100, "at work")
     before = time.time_ns()
     with injector(pods) as agent:
         agent.apply("lab", [pause])
-        until(lambda: (agent.apply("lab", [pause]), one(agent.active()))[1].applied, "held at the mark")
-        until(lambda: {state_of(thread) for thread in threads_of(process)} == {"t"}, "held as a whole")
+        wait_until(lambda: (agent.apply("lab", [pause]), one(agent.active()))[1].applied, "held at the mark")
+        wait_until(lambda: {state_of(thread) for thread in threads_of(process)} == {"t"}, "held as a whole")
         assert output.read_text().split()[-1] == "checked"
         held = time.time_ns()
         assert before < one(agent.active()).marked_unix_ns < held
         agent.apply("lab", [])
-    until(lambda: output.read_text().split()[-1] == "written", "went on where it was")
+    wait_until(lambda: output.read_text().split()[-1] == "written", "went on where it was")
 
 
 def test_a_container_is_killed_and_its_successor_is_not(pods: Pods) -> None:
@@ -193,7 +187,7 @@ def _end_stays_unseen_while_it_is_renewed(number: int) -> None:
     kill = ProcessInjection("f", LEASE_MS, killed=(POD,), signal=number, unseen=True)
     with own_pods() as pods, injector(pods) as agent:
         killed = pods.start(TREE)
-        until(lambda: len(threads_of(killed)) == 6, "started its threads and its child")
+        wait_until(lambda: len(threads_of(killed)) == 6, "started its threads and its child")
         agent.tidy()
         assert one(agent.apply("lab", [kill])).applied
         assert pods.process is not None

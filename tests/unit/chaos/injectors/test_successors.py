@@ -7,8 +7,7 @@ import select
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
@@ -22,6 +21,8 @@ from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import awaits_exec, status_of
 
+from tests.support.polling import wait_until
+
 RUNTIME = """
 import os, sys
 if child := os.fork():
@@ -30,13 +31,6 @@ if child := os.fork():
 sys.stdin.readline()
 os.execv("/bin/sh", ["sh", "-c", "echo served; exec sleep 60"])
 """
-
-
-def until(is_so: Callable[[], bool], what: str) -> None:
-    deadline = time.monotonic() + 2 * TIMEOUT_S
-    while not is_so():
-        assert time.monotonic() < deadline, f"never {what}"
-        time.sleep(0.005)
 
 
 class Created:
@@ -61,13 +55,13 @@ class Created:
 
     def start(self) -> "Created":
         self.runtime.stdin.write(b"\n")
-        until(lambda: not awaits_exec(self.pid), "got through the runtime's start")
+        wait_until(lambda: not awaits_exec(self.pid), "got through the runtime's start")
         return self
 
     def start_paused(self) -> "Created":
-        until(lambda: self.traced, "noticed by the agent")
+        wait_until(lambda: self.traced, "noticed by the agent")
         self.start()
-        until(lambda: state_of(self.pid) == "t", "paused")
+        wait_until(lambda: state_of(self.pid) == "t", "paused")
         return self
 
     def served(self, within_s: float = 0.0) -> bool:

@@ -10,6 +10,8 @@ from faultlab_chaos.contract.http import HttpRule, RelayCounts, RuleCounts
 from faultlab_chaos.relay.client import RelayClient
 from faultlab_chaos.relay.messages import Lease, Request, Settings
 
+from tests.support.polling import wait_until
+
 TIMEOUT_S = 60
 """Only ends a test that fails."""
 
@@ -35,12 +37,8 @@ class RunningRelay:
     def counts_of(self, rule: HttpRule) -> RuleCounts:
         return next(counts for counts in self.counts().rules if counts.id == rule.id)
 
-    def wait_until(self, condition: Callable[[RelayCounts], object]) -> RelayCounts:
-        deadline = time.monotonic() + TIMEOUT_S
-        while not condition(counts := self.counts()):
-            assert time.monotonic() < deadline, counts
-            time.sleep(0.005)
-        return counts
+    def wait_for_counts(self, holds: Callable[[RelayCounts], object]) -> RelayCounts:
+        return wait_until(self.counts, holds=holds)
 
     def connect(self) -> socket.socket:
         return socket.create_connection(self.address, TIMEOUT_S)

@@ -295,8 +295,8 @@ def test_a_grpc_call_under_way_survives_draining(grpc_port: int) -> None:
     with running_relay(grpc_port) as relay, _channel(relay) as channel:
         relay.apply(rule(delay_ms=3_600_000))
         call = channel.unary_unary("/shop/Echo").future(b"pay", TIMEOUT_S)
-        relay.wait_until(lambda counts: counts.requests)
+        relay.wait_for_counts(lambda counts: counts.requests)
         relay.ask(drain_until=time.monotonic() + 3600)
         relay.apply()
         assert call.result() == b"pay"
-        assert relay.wait_until(lambda counts: counts.open_connections == 0).cut_connections == 0
+        assert relay.wait_for_counts(lambda counts: counts.open_connections == 0).cut_connections == 0

@@ -71,7 +71,7 @@ def bench(shared_bench: Bench) -> Iterator[Bench]:
     yield shared_bench
     shared_bench.hang_up()
     shared_bench.relay.apply()
-    assert shared_bench.relay.wait_until(lambda counts: counts.open_connections == 0).errors == 0
+    assert shared_bench.relay.wait_for_counts(lambda counts: counts.open_connections == 0).errors == 0
 
 
 @pytest.fixture
@@ -151,7 +151,7 @@ def test_a_rule_ends_with_its_lease_and_releases_what_it_delays(bench: Bench) ->
     caller, server = bench.connect()
     bench.relay.apply(slow := rule(delay_ms=3_600_000))
     caller.sendall(GET)
-    bench.relay.wait_until(lambda counts: counts.rules[-1].affected)
+    bench.relay.wait_for_counts(lambda counts: counts.rules[-1].affected)
     bench.relay.apply(slow, seconds=0.05)
     assert receive(server, len(GET)) == GET
     assert not bench.relay.counts_of(slow).active
@@ -161,7 +161,7 @@ def test_a_delayed_request_gets_a_new_connection_if_the_server_closed_the_idle_o
     caller, server = bench.connect()
     bench.relay.apply(rule(delay_ms=3_600_000))
     caller.sendall(GET)
-    bench.relay.wait_until(lambda counts: counts.rules[-1].affected)
+    bench.relay.wait_for_counts(lambda counts: counts.rules[-1].affected)
     server.close()
     bench.relay.counts()  # The close arrived before this question.
     bench.relay.apply()
@@ -251,7 +251,7 @@ def test_draining_closes_idle_connections_finishes_requests_and_cuts_the_rest(ow
     relay.ask(drain_until=time.monotonic())
     with pytest.raises(ConnectionResetError):
         stuck[0].recv(1)
-    assert relay.wait_until(lambda counts: counts.open_connections == 0).cut_connections == 1
+    assert relay.wait_for_counts(lambda counts: counts.open_connections == 0).cut_connections == 1
 
 
 def test_without_its_agent_the_relay_ends_its_rules_finishes_requests_and_exits(own_bench: Bench) -> None:
@@ -259,7 +259,7 @@ def test_without_its_agent_the_relay_ends_its_rules_finishes_requests_and_exits(
     caller, server = own_bench.connect()
     relay.apply(rule(delay_ms=3_600_000, status_code=503))
     caller.sendall(GET)
-    relay.wait_until(lambda counts: counts.requests)
+    relay.wait_for_counts(lambda counts: counts.requests)
     closing = threading.Thread(target=relay.client.close, args=(2 * TIMEOUT_S,))
     closing.start()
     assert receive(server, len(GET)) == GET

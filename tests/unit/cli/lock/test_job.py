@@ -4,8 +4,7 @@ import os
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from multiprocessing import Pipe
@@ -19,6 +18,7 @@ from faultlab_cli.lock import supervisor
 from faultlab_cli.lock.supervisor import Abort, JobResult, Renewed, Signalled, supervise
 
 from tests.support.concurrently import concurrently
+from tests.support.polling import wait_until
 from tests.unit.workloads.locks.servers import free_port, redis
 
 FAULTLAB = str(Path(sys.executable).with_name("faultlab"))
@@ -61,13 +61,6 @@ def ended(process: psutil.Process) -> bool:
         return True
 
 
-def eventually(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + 30
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
-
-
 def test_sigterm_reaches_a_scripts_child_and_the_lock_is_held_while_it_cleans_up(port: int) -> None:
     worker = 'trap "echo cleaning; read line; exit" TERM; sleep 100 & echo $$; wait'
     with job(port, f"sh -c '{worker}'; echo never", "60s") as (lock, _):
@@ -81,7 +74,7 @@ def test_sigterm_reaches_a_scripts_child_and_the_lock_is_held_while_it_cleans_up
 
 def test_a_daemon_keeps_the_lock_and_the_exit_code_is_the_commands(port: int) -> None:
     with job(port, "(setsid sleep 100 & echo $!); exit 3", "60s") as (lock, daemon):
-        eventually(lambda: lock.children()[0].children() == [daemon])
+        wait_until(lambda: lock.children()[0].children() == [daemon])
         assert ask(port, "EXISTS", "job") == 1
         daemon.kill()
         assert lock.wait(30) == 3
@@ -96,14 +89,14 @@ def test_a_detached_worker_that_ignores_sigterm_is_killed(port: int) -> None:
 def _worker_is_killed_after(port: int, mishap: str) -> None:
     with job(port, f"setsid sh -c '{STUBBORN}'; echo never", name=mishap) as (lock, worker):
         (helper,) = lock.children()
-        eventually(lambda: os.getsid(helper.pid) == helper.pid)
+        wait_until(lambda: os.getsid(helper.pid) == helper.pid)
         {
             "lock lost": lambda: ask(port, "DEL", mishap),
             "group killed": lambda: os.killpg(lock.pid, signal.SIGKILL),
             "paused": lock.suspend,
             "supervisor killed": helper.kill,
         }[mishap]()
-        eventually(lambda: ended(worker))
+        wait_until(lambda: ended(worker))
         lock.resume()
         assert lock.wait(30) == (-signal.SIGKILL if mishap == "group killed" else 75)
         assert lock.stdout.read() == b""

@@ -14,6 +14,8 @@ import yaml
 from kubernetes.aio.config import new_client_from_config
 from kubernetes.aio.dynamic import DynamicClient
 
+from tests.support.polling import until
+
 pytestmark = pytest.mark.slow
 
 DEADLINE_S = 30.0
@@ -60,14 +62,6 @@ def changed(spec, patch, body, **_):
 async def touched(body, logger, **_):
     logger.info("configmap %s", body["metadata"]["name"])
 """
-
-
-async def until(condition: Any, what: str) -> None:
-    """Wait for a condition, looking every 20 ms."""
-    end = asyncio.get_running_loop().time() + DEADLINE_S
-    while not condition():
-        assert asyncio.get_running_loop().time() < end, f"not within {DEADLINE_S} s: {what}"
-        await asyncio.sleep(0.02)
 
 
 async def test_a_kopf_operator_sees_changes_writes_status_and_posts_events(api: Any, tmp_path: Path) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import suppress
 from typing import Any
@@ -15,8 +14,9 @@ from faultlab_embedded.store.errors import ApiError
 from faultlab_embedded.store.open import open_registry
 from faultlab_embedded.store.registry import Registry
 
+from tests.support.polling import until
+
 Object = dict[str, Any]
-DEADLINE_S = 20.0
 
 
 class Cluster:
@@ -48,13 +48,12 @@ class Cluster:
         return self.get(resource, name).get("status") or {}
 
     async def until(self, condition: Callable[[], object]) -> None:
-        """Waits for a condition; fails with what is there at the deadline."""
-        deadline = time.monotonic() + DEADLINE_S
-        while not condition():
-            if time.monotonic() > deadline:
-                seen = [(pod["metadata"]["name"], pod.get("status")) for pod in self.pods()]
-                pytest.fail(f"not so within {DEADLINE_S} s; pods: {seen}")
-            await asyncio.sleep(0.005)
+        """Waits for a condition, and adds the pods' statuses to a failure."""
+        try:
+            await until(condition)
+        except AssertionError as error:
+            error.add_note(f"pods: {[(pod['metadata']['name'], pod.get('status')) for pod in self.pods()]}")
+            raise
 
     async def settle(self) -> None:
         """Returns when nothing has been written for 60 ms."""

@@ -5,31 +5,21 @@ from __future__ import annotations
 import base64
 import json
 import ssl
-import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 import yaml
 
 from faultlab_embedded.world import NamespacesForbidden, WorldInfo, default_table, down, up
 
+from tests.support.polling import wait_until
+
 IMAGE = "faultlab/faultlab:0.1.0"
 Object = dict[str, Any]
-T = TypeVar("T")
-
-
-def until(probe: Callable[[], T], what: str = "", deadline_s: float = 15.0) -> T:
-    """The first true answer of `probe`; fails with the last one at the deadline."""
-    end = time.monotonic() + deadline_s
-    while not (answer := probe()):
-        if time.monotonic() > end:
-            pytest.fail(f"not within {deadline_s} s: {what or probe}: {answer!r}")
-        time.sleep(0.02)
-    return answer
 
 
 class Api:
@@ -106,7 +96,7 @@ class Api:
     def output(self, name: str, command: list[str], **spec: Any) -> str:
         """Runs a pod to its end and returns what it printed."""
         self.run(name, command, **spec)
-        until(lambda: self.phase(name) in ("Succeeded", "Failed"), f"{name} ends")
+        wait_until(lambda: self.phase(name) in ("Succeeded", "Failed"), f"{name} ends")
         return self.logs(name)
 
 
@@ -129,8 +119,3 @@ def api(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
 @pytest.fixture
 def start_world() -> Callable[..., Api]:
     return start
-
-
-@pytest.fixture(name="until")
-def until_fixture() -> Callable[..., Any]:
-    return until

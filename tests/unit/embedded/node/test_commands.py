@@ -15,6 +15,7 @@ from faultlab_kube.remote.channels import Channel
 from faultlab_kube.remote.client import ApiServer, PodName, RemoteError, attach, execute, listen
 
 from tests.support.captured_output import CapturedOutput
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 Until = Callable[..., Any]
@@ -50,9 +51,9 @@ def _trust(config: Any) -> ssl.SSLContext:
 
 
 @pytest.fixture(autouse=True)
-def _running(api: Any, server: ApiServer, until: Until) -> None:
+def _running(api: Any, server: ApiServer) -> None:
     del server
-    until(lambda: api.phase("host") == "Running")
+    wait_until(lambda: api.phase("host") == "Running")
 
 
 async def shell(server: ApiServer, script: str, **more: Any) -> tuple[int, str, str]:
@@ -124,24 +125,22 @@ async def test_a_port_is_reached_on_the_pods_own_loopback(server: ApiServer) -> 
 
 
 async def test_attached_is_who_hears_and_talks_to_the_containers_own_program(
-    api: Any, server: ApiServer, until: Until
+    api: Any, server: ApiServer
 ) -> None:
     container = {"stdin": True, "stdinOnce": True}
     api.run("talker", ["sh", "-c", "cat; exit 6"], container=container)
-    until(lambda: api.phase("talker") == "Running")
+    wait_until(lambda: api.phase("talker") == "Running")
     captured = CapturedOutput()
     talker = PodName("default", "talker")
     await asyncio.wait_for(attach(server, talker, captured, stdin=typed(b"hello\n")), DEADLINE_S)
     assert captured.all[Channel.STDOUT] == b"hello\n"
-    until(lambda: api.phase("talker") == "Failed")
+    wait_until(lambda: api.phase("talker") == "Failed")
     assert api.logs("talker") == "hello\n"
 
 
-async def test_a_pod_that_ends_takes_its_programs_and_ports(
-    api: Any, server: ApiServer, until: Until
-) -> None:
+async def test_a_pod_that_ends_takes_its_programs_and_ports(api: Any, server: ApiServer) -> None:
     api.run("brief", ["python", "-c", LISTENER])
-    until(lambda: api.phase("brief") == "Running")
+    wait_until(lambda: api.phase("brief") == "Running")
     brief, captured = PodName("default", "brief"), CapturedOutput()
     running = asyncio.create_task(execute(server, brief, ["sh", "-c", "echo; sleep 1000"], captured))
     await asyncio.wait_for(captured.some.wait(), DEADLINE_S)

@@ -25,6 +25,8 @@ from faultlab_embedded.images.folders.registry import Folder
 from faultlab_embedded.images.resolver import Resolver
 from faultlab_embedded.world import down
 
+from tests.support.polling import wait_until
+
 DOCKERFILE = f"""FROM python:{sys.version_info.major}.{sys.version_info.minor}-slim
 RUN apt-get install curl
 RUN python -m venv /opt/venv
@@ -263,12 +265,12 @@ async def test_replicas_share_an_attempt_that_began_after_they_asked(monkeypatch
 @pytest.mark.timeout(400)
 @pytest.mark.usefixtures("local_wheel")
 def test_pods_run_the_folder_with_its_packages(
-    folder: Path, tmp_path: Path, start_world: Callable[..., Any], until: Callable[..., Any]
+    folder: Path, tmp_path: Path, start_world: Callable[..., Any]
 ) -> None:
     def output(pod: str, *args: str, **container: Any) -> str:
         volumes = [{"name": "v", "emptyDir": {}}]
         api.run(pod, [], container={"image": "shop:1", "args": args, **container}, volumes=volumes)
-        until(lambda: api.phase(pod) in ("Succeeded", "Failed"), f"{pod} ends", 120)
+        wait_until(lambda: api.phase(pod) in ("Succeeded", "Failed"), f"{pod} ends", 120)
         return str(api.logs(pod) or api.container(pod))
 
     (folder / "Dockerfile").write_text(DOCKERFILE)
@@ -299,7 +301,7 @@ def test_pods_run_the_folder_with_its_packages(
 
         (folder / "requirements.txt").write_text("absent-package\n")
         api.run("broken", [], container={"image": "shop:1"})
-        waiting = until(
+        waiting = wait_until(
             lambda: api.container("broken").get("state", {}).get("waiting", {}).get("message"), "fails", 200
         )
         assert "No matching distribution found for absent-package" in waiting

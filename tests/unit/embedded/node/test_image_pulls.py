@@ -21,6 +21,7 @@ from faultlab_embedded.images.resolver import Resolver
 from faultlab_embedded.images.versions import nearest, parse, tag_of
 from faultlab_embedded.world import down
 
+from tests.support.polling import wait_until
 from tests.support.programs import ETCD, REDIS
 from tests.unit.embedded.node.mirror import Mirror, serving
 
@@ -268,7 +269,7 @@ def test_the_library_pins_exact_versions() -> None:
 
 @pytest.mark.slow
 def test_pods_report_pulls_substitutions_and_failures(
-    mirror: Mirror, tmp_path: Path, start_world: Callable[..., Any], until: Callable[..., Any]
+    mirror: Mirror, tmp_path: Path, start_world: Callable[..., Any]
 ) -> None:
     def events(pod: str) -> dict[str, str]:
         found = api.call("GET", f"/api/v1/namespaces/default/events?fieldSelector=involvedObject.name={pod}")
@@ -278,22 +279,22 @@ def test_pods_report_pulls_substitutions_and_failures(
     try:
         api.run("near", ["sh", "-c", "shop; sleep 60"], container={"image": f"{SHOP}:1.3"})
         api.run("missing", [], container={"image": "valkey/valkey:9"})
-        until(
-            lambda: api.phase("near") == "Running" and api.logs("near").startswith("1.2.10 "), deadline_s=60
+        wait_until(
+            lambda: api.phase("near") == "Running" and api.logs("near").startswith("1.2.10 "), within_s=60
         )
         seen = events("near")
         assert seen["Pulling"] == f'Pulling image "{SHOP}:1.3"'
         assert "shop 1.2.10 from conda-forge" in seen["Pulled"]
         conditions = {each["type"]: each for each in api.pod("near")["status"]["conditions"]}
         assert conditions["ImageSubstituted"]["message"] == seen["ImageSubstituted"]
-        assert "ErrImagePull: no valkey is available" in until(lambda: events("missing").get("Failed"))
+        assert "ErrImagePull: no valkey is available" in wait_until(lambda: events("missing").get("Failed"))
         assert "a running pod uses it" in images("prune", "--all")
 
         mirror.may_finish.clear()
         api.run("stalled", [], container={"image": f"{SHOP}:2"})
-        until(lambda: "Pulling" in events("stalled"))
+        wait_until(lambda: "Pulling" in events("stalled"))
         api.delete("pods", "stalled")
-        until(lambda: api.pod("stalled") is None, "a pod can be deleted during its pull")
+        wait_until(lambda: api.pod("stalled") is None, "a pod can be deleted during its pull")
     finally:
         down(tmp_path / "home", purge=True)
     assert "Removed shop 1.2.10" in images("prune", "--all")

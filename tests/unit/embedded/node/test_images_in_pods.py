@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.support.polling import wait_until
 from tests.support.programs import ETCD, REDIS, executable
 
 Until = Callable[..., Any]
@@ -16,18 +17,20 @@ def env(**values: str) -> list[dict[str, str]]:
     return [{"name": name, "value": value} for name, value in values.items()]
 
 
-def serve(api: Any, until: Until, name: str, container: dict[str, Any], **spec: Any) -> str:
+def serve(api: Any, name: str, container: dict[str, Any], **spec: Any) -> str:
     """Starts a server, and returns its address once it is ready."""
     executable(container["image"])
     container["readinessProbe"] |= {"periodSeconds": 1, "timeoutSeconds": 30}
     api.run(name, [], container=container, **spec)
-    until(lambda: api.container(name).get("ready") or api.phase(name) == "Failed", f"{name} is ready", 180)
+    wait_until(
+        lambda: api.container(name).get("ready") or api.phase(name) == "Failed", f"{name} is ready", 180
+    )
     assert api.phase(name) == "Running", (api.container(name), api.logs(name))
     return str(api.pod(name)["status"]["podIP"])
 
 
 @pytest.mark.root
-def test_run_as_user_applies_to_the_program_and_its_probes(api: Any, until: Until) -> None:
+def test_run_as_user_applies_to_the_program_and_its_probes(api: Any) -> None:
     listen = "python -c 'import socket; socket.create_server((\"\", 80))'"
     script = f"id -u; id -g; stat -c %u /v; grep CapEff /proc/self/status; {listen}; touch /v/done; sleep 60"
     container = {
@@ -40,7 +43,7 @@ def test_run_as_user_applies_to_the_program_and_its_probes(api: Any, until: Unti
     }
     pod = {"securityContext": {"runAsUser": 1, "runAsGroup": 55}, "volumes": [{"name": "v", "emptyDir": {}}]}
     api.run("user", ["sh", "-ec", script], container=container, **pod)
-    until(lambda: api.container("user").get("ready"), "the probe succeeds")
+    wait_until(lambda: api.container("user").get("ready"), "the probe succeeds")
     assert api.logs("user").split() == ["1234", "55", "1234", "CapEff:", "0" * 16]
 
 
@@ -48,22 +51,20 @@ def test_run_as_user_applies_to_the_program_and_its_probes(api: Any, until: Unti
     ("name", "image", "version"),
     [("redis", REDIS, "7.2.11"), pytest.param("valkey", "valkey/valkey:9.0.3", "9.0.3", marks=extended)],
 )
-def test_redis_and_valkey_serve_other_pods(
-    api: Any, until: Until, name: str, image: str, version: str
-) -> None:
+def test_redis_and_valkey_serve_other_pods(api: Any, name: str, image: str, version: str) -> None:
     probe = {"exec": {"command": [f"{name}-cli", "ping"]}}
-    host = serve(api, until, name, {"image": image, "args": ["--appendonly", "yes"], "readinessProbe": probe})
+    host = serve(api, name, {"image": image, "args": ["--appendonly", "yes"], "readinessProbe": probe})
     script = f"{name}-cli -h {host} info server; {name}-cli -h {host} config get dir"
     lines = api.output(f"{name}-client", ["sh", "-c", script], container={"image": image}).split()
     assert {f"{name}_version:{version}", "/data"} <= set(lines)
     api.delete("pods", name, 0)
 
 
-def test_etcd_runs_by_its_path_in_the_real_image(api: Any, until: Until) -> None:
+def test_etcd_runs_by_its_path_in_the_real_image(api: Any) -> None:
     urls = ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://127.0.0.1:2379"]
     command = ["/usr/local/bin/etcd", "--data-dir=/tmp/etcd", *urls]
     probe = {"httpGet": {"port": 2379, "path": "/health"}}
-    serve(api, until, "etcd", {"image": ETCD, "command": command, "readinessProbe": probe})
+    serve(api, "etcd", {"image": ETCD, "command": command, "readinessProbe": probe})
     api.delete("pods", "etcd", 0)
 
 
@@ -74,7 +75,7 @@ def test_etcd_runs_by_its_path_in_the_real_image(api: Any, until: Until) -> None
 )
 @pytest.mark.root
 def test_postgres_initializes_its_database_and_requires_the_password(
-    api: Any, until: Until, major: int, security: dict[str, int], data: str
+    api: Any, major: int, security: dict[str, int], data: str
 ) -> None:
     name, image = f"postgres-{security.get('runAsUser', 'default')}", f"postgres:{major}-bookworm"
     api.create("configmaps", "ConfigMap", name, data={"1.sql": "CREATE TABLE t AS SELECT 42"})
@@ -89,7 +90,7 @@ def test_postgres_initializes_its_database_and_requires_the_password(
         ],
     }
     volumes = [{"name": "init", "configMap": {"name": name}}, {"name": "data", "emptyDir": {}}]
-    host = serve(api, until, name, container, volumes=volumes, securityContext=security)
+    host = serve(api, name, container, volumes=volumes, securityContext=security)
     psql = f"psql -h {host} -U shop -At -c 'TABLE t' -c 'SHOW max_connections' -c 'SHOW data_directory' 2>&1"
     script = f"PGPASSWORD=secret {psql}; PGPASSWORD=wrong {psql}"
     output = api.output(f"{name}-client", ["sh", "-c", script], container={"image": image})
@@ -105,14 +106,14 @@ def test_postgres_without_a_password_explains_what_is_missing(api: Any) -> None:
 
 
 @extended
-def test_rabbitmq_creates_its_default_user(api: Any, until: Until) -> None:
+def test_rabbitmq_creates_its_default_user(api: Any) -> None:
     check = ": </dev/tcp/127.0.0.1/5672 && rabbitmqctl authenticate_user shop secret"
     container = {
         "image": "rabbitmq:4.2-management",
         "env": env(RABBITMQ_DEFAULT_USER="shop", RABBITMQ_DEFAULT_PASS="secret"),
         "readinessProbe": {"exec": {"command": ["bash", "-c", check]}},
     }
-    serve(api, until, "rabbitmq", container)
+    serve(api, "rabbitmq", container)
     assert "listener started on port 15672" in api.logs("rabbitmq")
     api.delete("pods", "rabbitmq", 0)
 

@@ -25,6 +25,7 @@ from faultlab_embedded.images.resolver import Resolver
 from faultlab_embedded.images.versions import parse, tag_of
 from faultlab_embedded.world import down
 
+from tests.support.polling import wait_until
 from tests.unit.embedded.node.mirror import serving
 
 TABLE = """
@@ -288,16 +289,14 @@ def test_the_librarys_kafka_is_pinned_and_waits_for_its_first_use() -> None:
 
 
 @pytest.mark.slow
-def test_a_container_sees_jars_scripts_and_java(
-    tmp_path: Path, start_world: Callable[..., Any], until: Callable[..., Any]
-) -> None:
+def test_a_container_sees_jars_scripts_and_java(tmp_path: Path, start_world: Callable[..., Any]) -> None:
     script(
         tmp_path / "scripts" / "start", "cat /opt/ledger/libs/*; java; touch /opt/ledger/libs/x || echo no"
     )
     api = start_world(tmp_path / "home")
     try:
         api.run("ledger", [], container={"image": LEDGER})
-        until(lambda: api.phase("ledger") == "Succeeded", deadline_s=60)
+        wait_until(lambda: api.phase("ledger") == "Succeeded", within_s=60)
         assert {"core", "log", "openjdk 21.0.2", "no"} <= set(api.logs("ledger").splitlines())
     finally:
         down(tmp_path / "home", purge=True)

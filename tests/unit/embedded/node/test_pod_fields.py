@@ -9,6 +9,8 @@ from typing import Any
 
 import pytest
 
+from tests.support.polling import wait_until
+
 pytestmark = pytest.mark.e2e
 
 Until = Callable[..., Any]
@@ -33,13 +35,13 @@ def run_sharing(api: Any, name: str, shared: Path, script: str, **container: Any
     api.run(name, sh(script), container=container, volumes=volumes, terminationGracePeriodSeconds=60)
 
 
-def test_a_forced_deletion_still_sends_sigterm(api: Any, until: Until, tmp_path: Path) -> None:
+def test_a_forced_deletion_still_sends_sigterm(api: Any, tmp_path: Path) -> None:
     script = "trap 'sleep 0.2; touch /shared/ended; exit' TERM; touch /shared/began; sleep 1000 & wait"
     run_sharing(api, "forced", tmp_path, script)
-    until((tmp_path / "began").exists, "it has its handler")
+    wait_until((tmp_path / "began").exists, "it has its handler")
     api.delete("pods", "forced", grace_s=0)
     assert api.pod("forced") is None
-    until((tmp_path / "ended").exists, "it has shut down")
+    wait_until((tmp_path / "ended").exists, "it has shut down")
 
 
 def test_the_termination_message_is_the_end_of_the_file_before_the_log(api: Any) -> None:
@@ -57,7 +59,7 @@ def test_devices_work_beside_the_termination_log(api: Any) -> None:
     assert api.output("devices", ["python", "-c", script]) == "b'\\x00'\n"
 
 
-def test_a_gated_pod_runs_when_its_last_gate_is_removed(api: Any, until: Until) -> None:
+def test_a_gated_pod_runs_when_its_last_gate_is_removed(api: Any) -> None:
     gates = [{"name": "example.org/a"}, {"name": "example.org/b"}]
     api.run("gated", ["true"], schedulingGates=gates)
     api.merge(f"{PODS}/gated", {"spec": {"schedulingGates": gates[1:]}})
@@ -66,10 +68,10 @@ def test_a_gated_pod_runs_when_its_last_gate_is_removed(api: Any, until: Until) 
     api.output("overtaking", ["true"])
     assert "nodeName" not in api.pod("gated")["spec"]
     api.merge(f"{PODS}/gated", {"spec": {"schedulingGates": None}})
-    until(lambda: api.phase("gated") == "Succeeded")
+    wait_until(lambda: api.phase("gated") == "Succeeded")
 
 
-def test_a_job_with_a_sidecar_completes_and_its_policy_sees_an_eviction(api: Any, until: Until) -> None:
+def test_a_job_with_a_sidecar_completes_and_its_policy_sees_an_eviction(api: Any) -> None:
     def job(name: str, script: str) -> None:
         proxy = {"name": "proxy", "image": IMAGE, "command": sh(SERVE), "restartPolicy": "Always"}
         work = {"name": "work", "image": IMAGE, "command": sh(script)}
@@ -84,34 +86,34 @@ def test_a_job_with_a_sidecar_completes_and_its_policy_sees_an_eviction(api: Any
 
     job("meshed", "true")
     job("evicted", SERVE)
-    (pod,) = until(lambda: api.call("GET", f"{PODS}?labelSelector=job-name=evicted")["items"])
+    (pod,) = wait_until(lambda: api.call("GET", f"{PODS}?labelSelector=job-name=evicted")["items"])
     name = pod["metadata"]["name"]
-    until(lambda: api.phase(name) == "Running")
+    wait_until(lambda: api.phase(name) == "Running")
     eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
     api.call("POST", f"{PODS}/{name}/eviction", eviction)
-    assert until(lambda: reasons("meshed")) == {"CompletionsReached"}
-    assert until(lambda: reasons("evicted")) == {"PodFailurePolicy"}
+    assert wait_until(lambda: reasons("meshed")) == {"CompletionsReached"}
+    assert wait_until(lambda: reasons("evicted")) == {"PodFailurePolicy"}
 
 
-def test_a_pod_fails_at_its_deadline_and_stays(api: Any, until: Until) -> None:
+def test_a_pod_fails_at_its_deadline_and_stays(api: Any) -> None:
     api.run("late", sh(SERVE), restartPolicy="Always", activeDeadlineSeconds=1)
-    until(lambda: api.phase("late") == "Failed")
+    wait_until(lambda: api.phase("late") == "Failed")
     assert api.pod("late")["status"]["reason"] == "DeadlineExceeded"
 
 
-def test_a_container_runs_only_after_its_post_start_hook(api: Any, until: Until, tmp_path: Path) -> None:
+def test_a_container_runs_only_after_its_post_start_hook(api: Any, tmp_path: Path) -> None:
     waits = hook("touch /shared/begun; until test -e /shared/go; do sleep 0.05; done")
     run_sharing(api, "warming", tmp_path, SERVE, lifecycle={"postStart": waits})
-    until((tmp_path / "begun").exists)
+    wait_until((tmp_path / "begun").exists)
     assert api.phase("warming") == "Pending"
     (tmp_path / "go").touch()
-    until(lambda: api.container("warming")["ready"])
+    wait_until(lambda: api.container("warming")["ready"])
     api.delete("pods", "warming", 0)
 
 
-def test_a_failed_post_start_hook_ends_the_container(api: Any, until: Until) -> None:
+def test_a_failed_post_start_hook_ends_the_container(api: Any) -> None:
     api.run("cold", sh(SERVE), container={"lifecycle": {"postStart": hook("exit 9")}})
-    until(lambda: api.phase("cold") == "Failed")
+    wait_until(lambda: api.phase("cold") == "Failed")
 
 
 def test_a_failed_probe_runs_the_pre_stop_hook_and_has_its_own_grace(api: Any) -> None:
@@ -124,23 +126,25 @@ def test_a_failed_probe_runs_the_pre_stop_hook_and_has_its_own_grace(api: Any) -
     assert "GET /drain" in api.output("sick", server, container=container, terminationGracePeriodSeconds=60)
 
 
-def test_a_sleeping_pre_stop_hook_delays_the_signal(api: Any, until: Until, tmp_path: Path) -> None:
+def test_a_sleeping_pre_stop_hook_delays_the_signal(api: Any, tmp_path: Path) -> None:
     script = f"trap 'touch /shared/signalled; exit' TERM; touch /shared/up; {SERVE}"
     run_sharing(api, "draining", tmp_path, script, lifecycle={"preStop": {"sleep": {"seconds": 1}}})
-    until((tmp_path / "up").exists)
+    wait_until((tmp_path / "up").exists)
     (tmp_path / "deleted").touch()
     api.delete("pods", "draining")
-    until(lambda: api.pod("draining") is None)
+    wait_until(lambda: api.pod("draining") is None)
     assert (tmp_path / "signalled").stat().st_mtime - (tmp_path / "deleted").stat().st_mtime > 0.9
 
 
-def test_a_container_that_gets_another_image_is_started_again(api: Any, until: Until) -> None:
+def test_a_container_that_gets_another_image_is_started_again(api: Any) -> None:
     api.run("changed", sh(SERVE), container={"image": "example.org/unknown:1"}, restartPolicy="Always")
-    until(lambda: "Pull" in api.container("changed").get("state", {}).get("waiting", {}).get("reason", ""))
+    wait_until(
+        lambda: "Pull" in api.container("changed").get("state", {}).get("waiting", {}).get("reason", "")
+    )
     for restarts, image in enumerate((IMAGE, "faultlab/faultlab:0.2.0")):
         patch = [{"op": "replace", "path": "/spec/containers/0/image", "value": image}]
         api.call("PATCH", f"{PODS}/changed", patch, "application/json-patch+json")
-        until(lambda image=image: (it := api.container("changed"))["ready"] and it["image"] == image)
+        wait_until(lambda image=image: (it := api.container("changed"))["ready"] and it["image"] == image)
         assert api.container("changed")["restartCount"] == restarts
     api.delete("pods", "changed", 0)
 

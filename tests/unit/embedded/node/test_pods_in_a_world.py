@@ -19,6 +19,8 @@ import pytest
 from faultlab_embedded.network.subnet import choose_subnet
 from faultlab_embedded.node.priority import ORDINARY_NICENESS
 
+from tests.support.polling import wait_until
+
 pytestmark = pytest.mark.e2e
 
 SERVER = ["python", "-u", "-m", "http.server", "8080"]
@@ -60,11 +62,11 @@ def make_set(api: Any, name: str, replicas: int, **pod: Any) -> None:
     api.call("POST", "/apis/apps/v1/namespaces/default/statefulsets", body)
 
 
-def test_members_of_a_set_reach_each_other_by_name_and_by_nothing_else(api: Any, until: Until) -> None:
+def test_members_of_a_set_reach_each_other_by_name_and_by_nothing_else(api: Any) -> None:
     headless(api, "web")
     make_set(api, "web", 3, container={"readinessProbe": {"httpGet": {"port": 8080}, "periodSeconds": 1}})
-    until(lambda: all(api.phase(f"web-{n}") == "Running" for n in range(3)), "three pods run")
-    until(lambda: all(api.container(f"web-{n}").get("ready") for n in range(3)), "three pods are ready")
+    wait_until(lambda: all(api.phase(f"web-{n}") == "Running" for n in range(3)), "three pods run")
+    wait_until(lambda: all(api.container(f"web-{n}").get("ready") for n in range(3)), "three pods are ready")
     script = """
 import socket, urllib.request
 suffixes = (".web", ".web.default", ".web.default.svc", ".web.default.svc.cluster.local")
@@ -85,7 +87,7 @@ print(socket.gethostname())
     assert text.splitlines() == [*["200"] * 4, "3", "Network is unreachable", "unknown", "client"]
 
 
-def test_a_service_spreads_its_port_over_the_ready_pods_and_outlives_them(api: Any, until: Until) -> None:
+def test_a_service_spreads_its_port_over_the_ready_pods_and_outlives_them(api: Any) -> None:
     spec = {"selector": {"app": "shop"}, "ports": [{"port": 80, "targetPort": 8080}]}
     api.create("services", "Service", "shop", spec=spec)
     script = """
@@ -104,32 +106,34 @@ while True:
         running = api.phase("customer") == "Running"
         return sorted(api.logs("customer", "?tailLines=4").split()) if running else []
 
-    until(lambda: answers() == ["ConnectionRefusedError"] * 4, "a Service without pods refuses")
+    wait_until(lambda: answers() == ["ConnectionRefusedError"] * 4, "a Service without pods refuses")
     server = (
         "import socket\nlistener = socket.create_server(('', 8080))\n"
         "while True: listener.accept()[0].send(socket.gethostname().encode())"
     )
     make_set(api, "shop", 2, container={"command": ["python", "-c", server]})
     in_turns = ["shop-0", "shop-0", "shop-1", "shop-1"]
-    until(lambda: answers() == in_turns, "both pods answer in turns")
+    wait_until(lambda: answers() == in_turns, "both pods answer in turns")
     scale = "/apis/apps/v1/namespaces/default/statefulsets/shop/scale"
     for replicas, expected in ((1, ["shop-0"] * 4), (2, in_turns)):
         api.call("PUT", scale, {"metadata": {"name": "shop"}, "spec": {"replicas": replicas}})
-        until(lambda expected=expected: answers() == expected, f"{replicas} pods answer")
+        wait_until(lambda expected=expected: answers() == expected, f"{replicas} pods answer")
     api.delete("pods", "customer", 0)
 
 
-def test_hosts_follow_a_pod_that_got_another_address(api: Any, until: Until) -> None:
+def test_hosts_follow_a_pod_that_got_another_address(api: Any) -> None:
     headless(api, "moving")
     make_set(api, "moving", 2)
-    until(lambda: all(api.phase(f"moving-{n}") == "Running" for n in range(2)))
+    wait_until(lambda: all(api.phase(f"moving-{n}") == "Running" for n in range(2)))
     script = "import time\nwhile True: print(open('/etc/hosts').read(), flush=True); time.sleep(.05)"
     api.run("watcher", ["python", "-c", script])
     old = api.pod("moving-1")["status"]["podIP"]
     api.delete("pods", "moving-1")
-    until(lambda: (api.pod("moving-1") or {}).get("status", {}).get("podIP", old) != old, "another address")
+    wait_until(
+        lambda: (api.pod("moving-1") or {}).get("status", {}).get("podIP", old) != old, "another address"
+    )
     new = api.pod("moving-1")["status"]["podIP"]
-    until(lambda: f"{new}\tmoving-1.moving " in api.logs("watcher", "?tailLines=20"), "the name follows")
+    wait_until(lambda: f"{new}\tmoving-1.moving " in api.logs("watcher", "?tailLines=20"), "the name follows")
     api.delete("pods", "watcher", 0)
 
 
@@ -212,19 +216,19 @@ print(json.load(urllib.request.urlopen(request, context=tls))["metadata"]["name"
     assert api.output("incluster", ["python", "-c", script]) == "incluster\n"
 
 
-def test_changed_configmap_reaches_a_running_pod(api: Any, until: Until) -> None:
+def test_changed_configmap_reaches_a_running_pod(api: Any) -> None:
     api.create("configmaps", "ConfigMap", "live", data={"k": "old"})
     script = "import time\nwhile True: print(open('/c/k').read(), flush=True); time.sleep(.05)"
     mount = {"volumeMounts": [{"name": "c", "mountPath": "/c"}]}
     volumes = [{"name": "c", "configMap": {"name": "live"}}]
     api.run("reader", ["python", "-c", script], container=mount, volumes=volumes)
-    until(lambda: api.phase("reader") == "Running" and "old" in api.logs("reader"), "the old value")
+    wait_until(lambda: api.phase("reader") == "Running" and "old" in api.logs("reader"), "the old value")
     api.merge("/api/v1/namespaces/default/configmaps/live", {"data": {"k": "new"}})
-    until(lambda: "new" in api.logs("reader"), "the new value")
+    wait_until(lambda: "new" in api.logs("reader"), "the new value")
     api.delete("pods", "reader", 0)
 
 
-def test_pod_waits_for_a_configmap_that_is_still_to_come(api: Any, until: Until) -> None:
+def test_pod_waits_for_a_configmap_that_is_still_to_come(api: Any) -> None:
     volumes = [{"name": "c", "configMap": {"name": "late"}}]
     api.run(
         "patient",
@@ -232,10 +236,10 @@ def test_pod_waits_for_a_configmap_that_is_still_to_come(api: Any, until: Until)
         volumes=volumes,
         container={"volumeMounts": [{"name": "c", "mountPath": "/c"}]},
     )
-    until(lambda: any(e["reason"] == "FailedMount" for e in events(api, "patient")), "an Event says why")
+    wait_until(lambda: any(e["reason"] == "FailedMount" for e in events(api, "patient")), "an Event says why")
     assert api.phase("patient") == "Pending"
     api.create("configmaps", "ConfigMap", "late", data={"k": "here"})
-    until(lambda: api.phase("patient") == "Succeeded")
+    wait_until(lambda: api.phase("patient") == "Succeeded")
     assert api.logs("patient") == "here\n"
 
 
@@ -244,67 +248,69 @@ def events(api: Any, name: str) -> list[Any]:
     return [event for event in found if event["involvedObject"]["name"] == name]
 
 
-def test_unknown_image_says_what_exists(api: Any, until: Until) -> None:
+def test_unknown_image_says_what_exists(api: Any) -> None:
     api.run("unknown", ["x"], container={"image": "nginx:1"})
 
     def waiting() -> Any:
         state = api.container("unknown").get("state", {}).get("waiting", {})
         return state if state.get("reason") in ("ErrImagePull", "ImagePullBackOff") else None
 
-    state = until(waiting)
+    state = wait_until(waiting)
     assert "faultlab/faultlab:*" in state["message"]
     api.delete("pods", "unknown")
-    until(lambda: api.pod("unknown") is None)
+    wait_until(lambda: api.pod("unknown") is None)
 
 
-def test_missing_program_and_bad_directory_are_named(api: Any, until: Until) -> None:
+def test_missing_program_and_bad_directory_are_named(api: Any) -> None:
     api.run("noprogram", ["no-such-program"])
-    until(lambda: api.phase("noprogram") == "Failed")
+    wait_until(lambda: api.phase("noprogram") == "Failed")
     ended = api.container("noprogram")["state"]["terminated"]
     assert ended["reason"] == "StartError"
     assert "no-such-program" in ended["message"]
     api.run("nodir", ["true"], container={"workingDir": "/no/such/dir"})
-    until(lambda: api.phase("nodir") == "Failed")
+    wait_until(lambda: api.phase("nodir") == "Failed")
     assert "/no/such/dir" in api.container("nodir")["state"]["terminated"]["message"]
 
 
-def test_crashing_container_restarts_at_once_and_then_backs_off(api: Any, until: Until) -> None:
+def test_crashing_container_restarts_at_once_and_then_backs_off(api: Any) -> None:
     api.run("crash", ["sh", "-c", "echo run $HOSTNAME; exit 3"], restartPolicy="Always")
 
     def reason() -> str:
         return str((api.container("crash").get("state", {}).get("waiting") or {}).get("reason"))
 
-    until(lambda: reason() == "CrashLoopBackOff", "it backs off")
+    wait_until(lambda: reason() == "CrashLoopBackOff", "it backs off")
     status = api.container("crash")
     assert status["restartCount"] == 1
     assert status["lastState"]["terminated"]["exitCode"] == 3
     assert api.logs("crash") == "run crash\n"
     assert api.logs("crash", "?previous=true") == "run crash\n"
     api.delete("pods", "crash")
-    until(lambda: api.pod("crash") is None, deadline_s=3)
+    wait_until(lambda: api.pod("crash") is None, within_s=3)
 
 
-def test_what_a_container_said_last_is_in_its_status_where_the_policy_says_so(api: Any, until: Until) -> None:
+def test_what_a_container_said_last_is_in_its_status_where_the_policy_says_so(api: Any) -> None:
     policy = {"terminationMessagePolicy": "FallbackToLogsOnError"}
     api.run("told", ["sh", "-c", "echo one; echo two >&2; exit 3"], container=policy)
     api.run("well", ["sh", "-c", "echo all is well"], container=policy)
     api.run("silent", ["sh", "-c", "echo one; exit 3"])
     for name in ("told", "well", "silent"):
-        until(lambda name=name: api.phase(name) in ("Failed", "Succeeded"))
+        wait_until(lambda name=name: api.phase(name) in ("Failed", "Succeeded"))
     ended = {name: api.container(name)["state"]["terminated"] for name in ("told", "well", "silent")}
     assert sorted(ended["told"]["message"].splitlines()) == ["one", "two"]
     assert "message" not in ended["well"]
     assert "message" not in ended["silent"]
 
 
-def test_killed_container_is_noticed_at_once_and_started_again(api: Any, until: Until) -> None:
+def test_killed_container_is_noticed_at_once_and_started_again(api: Any) -> None:
     api.run("victim", ["sleep", "1000"], restartPolicy="Always")
-    until(lambda: api.container("victim").get("ready"))
+    wait_until(lambda: api.container("victim").get("ready"))
     first = api.container("victim")["containerID"]
     pid = container_pid(api, first)
     os.kill(pid, signal.SIGKILL)
     killed = time.monotonic()
-    until(lambda: api.container("victim").get("ready") and api.container("victim")["containerID"] != first)
+    wait_until(
+        lambda: api.container("victim").get("ready") and api.container("victim")["containerID"] != first
+    )
     assert time.monotonic() - killed < 3
     assert api.container("victim")["restartCount"] == 1
     assert api.container("victim")["lastState"]["terminated"]["exitCode"] == 137
@@ -334,39 +340,39 @@ def _is_below(pid: int, ancestor: int) -> bool:
     return int(stat.rpartition(")")[2].split()[1]) == ancestor
 
 
-def test_state_file_goes_with_the_container(api: Any, until: Until) -> None:
+def test_state_file_goes_with_the_container(api: Any) -> None:
     api.run("shortlived", ["sleep", "1000"])
-    until(lambda: api.container("shortlived").get("ready"))
+    wait_until(lambda: api.container("shortlived").get("ready"))
     container_id = api.container("shortlived")["containerID"]
     root = Path(f"/proc/{api.info.world_pid}/root/run/faultlab/containers")
     directory = root / container_id.removeprefix("embedded://")
     assert (directory / "state.json").is_file()
 
     os.kill(container_pid(api, container_id), signal.SIGKILL)
-    until(lambda: api.phase("shortlived") == "Failed")
+    wait_until(lambda: api.phase("shortlived") == "Failed")
     assert not directory.exists()
 
 
-def test_term_is_waited_for_and_kill_follows_the_grace(api: Any, until: Until) -> None:
+def test_term_is_waited_for_and_kill_follows_the_grace(api: Any) -> None:
     polite = (
         "import signal, sys, time\nsignal.signal(signal.SIGTERM, lambda *_: sys.exit(0))\n"
         "print('listening', flush=True)\nwhile True: time.sleep(1)"
     )
     api.run("polite", ["python", "-c", polite], terminationGracePeriodSeconds=20)
     api.run("stubborn", ["sleep", "1000"], terminationGracePeriodSeconds=1)
-    until(lambda: api.phase("polite") == api.phase("stubborn") == "Running")
-    until(lambda: "listening" in api.logs("polite"), "it has its handler")
+    wait_until(lambda: api.phase("polite") == api.phase("stubborn") == "Running")
+    wait_until(lambda: "listening" in api.logs("polite"), "it has its handler")
     began = time.monotonic()
     api.delete("pods", "polite")
     api.delete("pods", "stubborn")
-    until(lambda: api.pod("polite") is None)
+    wait_until(lambda: api.pod("polite") is None)
     polite_s = time.monotonic() - began
-    until(lambda: api.pod("stubborn") is None)
+    wait_until(lambda: api.pod("stubborn") is None)
     assert polite_s < 5
     assert 0.9 < time.monotonic() - began < 5
 
 
-def test_liveness_probe_restarts_and_readiness_probe_only_hides(api: Any, until: Until) -> None:
+def test_liveness_probe_restarts_and_readiness_probe_only_hides(api: Any) -> None:
     fails = {
         "exec": {"command": ["sh", "-c", "test ! -e /tmp/bad"]},
         "periodSeconds": 1,
@@ -375,16 +381,16 @@ def test_liveness_probe_restarts_and_readiness_probe_only_hides(api: Any, until:
     command = ["sh", "-c", "sleep 2; touch /tmp/bad; exec sleep 1000"]
     api.run("sick", command, restartPolicy="Always", container={"livenessProbe": fails})
     api.run("shy", command, restartPolicy="Always", container={"readinessProbe": fails})
-    until(lambda: api.container("shy").get("ready"), "ready at first")
-    until(lambda: api.container("sick").get("restartCount") == 1, "restarted")
-    until(lambda: api.container("shy").get("ready") is False, "unready later")
+    wait_until(lambda: api.container("shy").get("ready"), "ready at first")
+    wait_until(lambda: api.container("sick").get("restartCount") == 1, "restarted")
+    wait_until(lambda: api.container("shy").get("ready") is False, "unready later")
     assert api.container("shy")["restartCount"] == 0
     assert any(e["reason"] == "Unhealthy" for e in events(api, "sick"))
     for name in ("sick", "shy"):
         api.delete("pods", name, 0)
 
 
-def test_init_containers_run_in_order_and_their_failure_ends_the_pod(api: Any, until: Until) -> None:
+def test_init_containers_run_in_order_and_their_failure_ends_the_pod(api: Any) -> None:
     mount = [{"name": "d", "mountPath": "/d"}]
     image = "faultlab/faultlab:0.1.0"
     first = {"name": "i1", "image": image, "command": ["sh", "-c", "echo 1 >> /d/f"], "volumeMounts": mount}
@@ -394,11 +400,11 @@ def test_init_containers_run_in_order_and_their_failure_ends_the_pod(api: Any, u
     assert text == "1\n2\n"
     spec["initContainers"] = [{**first, "command": ["false"]}]
     api.run("halted", ["true"], **spec)
-    until(lambda: api.phase("halted") == "Failed")
+    wait_until(lambda: api.phase("halted") == "Failed")
     assert "running" not in api.container("halted")["state"]
 
 
-def test_claim_keeps_its_data_over_the_pod_and_goes_with_the_claim(api: Any, until: Until) -> None:
+def test_claim_keeps_its_data_over_the_pod_and_goes_with_the_claim(api: Any) -> None:
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
     made = api.create("persistentvolumeclaims", "PersistentVolumeClaim", "disk", spec=claim)
     spec = {
@@ -414,7 +420,7 @@ def test_claim_keeps_its_data_over_the_pod_and_goes_with_the_claim(api: Any, unt
     for name in ("writer", "reader2"):
         api.delete("pods", name)
     api.delete("persistentvolumeclaims", "disk")
-    until(lambda: not directory.exists(), "the data goes")
+    wait_until(lambda: not directory.exists(), "the data goes")
 
 
 def test_followed_log_ends_with_the_container(api: Any) -> None:
@@ -436,9 +442,9 @@ def test_followed_log_ends_with_the_container(api: Any) -> None:
     assert lines == ["1\n2\n3\n"]
 
 
-def test_node_selector_that_matches_nothing_keeps_the_pod_pending(api: Any, until: Until) -> None:
+def test_node_selector_that_matches_nothing_keeps_the_pod_pending(api: Any) -> None:
     api.run("picky", ["true"], nodeSelector={"disk": "fast"})
-    until(lambda: ((api.pod("picky") or {}).get("status") or {}).get("conditions"))
+    wait_until(lambda: ((api.pod("picky") or {}).get("status") or {}).get("conditions"))
     condition = api.pod("picky")["status"]["conditions"][0]
     assert condition["reason"] == "Unschedulable"
     assert "disk=fast" in condition["message"]
@@ -459,9 +465,9 @@ def test_host_network_pod_lives_where_the_bridge_is(api: Any) -> None:
     assert text[2].startswith("python")
 
 
-def test_pages_reach_two_ports_from_local_pages_only(api: Any, until: Until) -> None:
+def test_pages_reach_two_ports_from_local_pages_only(api: Any) -> None:
     api.run("page", SERVER, container={"ports": [{"name": "web", "containerPort": 8080}]})
-    until(lambda: api.phase("page") == "Running")
+    wait_until(lambda: api.phase("page") == "Running")
     url = f"{api.info.pages_url}/api/v1/namespaces/default/pods/page"
 
     def status(address: str, method: str = "GET", **headers: str) -> int:
@@ -472,7 +478,7 @@ def test_pages_reach_two_ports_from_local_pages_only(api: Any, until: Until) -> 
         except urllib.error.HTTPError as error:
             return error.code
 
-    until(lambda: status(f"{url}:8080/proxy/") == 200, "the page is served")
+    wait_until(lambda: status(f"{url}:8080/proxy/") == 200, "the page is served")
     assert status(f"{url}:8080/proxy/", Host="evil.example") == 403
     assert status(f"{url}:8080/proxy/", Origin="http://evil.example") == 403
     forged = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "image"}
@@ -488,12 +494,12 @@ def test_pages_reach_two_ports_from_local_pages_only(api: Any, until: Until) -> 
     api.delete("pods", "page", 0)
 
 
-def test_the_worlds_front_has_its_shortest_address(api: Any, until: Until) -> None:
+def test_the_worlds_front_has_its_shortest_address(api: Any) -> None:
     def shown() -> str:
         with urllib.request.urlopen(f"{api.info.pages_url}/", timeout=5) as answer:
             return str(answer.read().decode())
 
     assert "Pages of the embedded world" in shown()
     api.run("front", SERVER, container={"ports": [{"containerPort": 8080}]})
-    until(lambda: "Directory listing" in shown())
+    wait_until(lambda: "Directory listing" in shown())
     api.delete("pods", "front", 0)

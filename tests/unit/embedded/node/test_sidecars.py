@@ -9,6 +9,8 @@ from typing import Any
 
 import pytest
 
+from tests.support.polling import wait_until
+
 pytestmark = pytest.mark.e2e
 
 Until = Callable[..., Any]
@@ -45,16 +47,18 @@ def condition(api: Any, pod: str, kind: str) -> dict[str, Any]:
     return next((each for each in api.pod(pod)["status"].get("conditions", ()) if each["type"] == kind), {})
 
 
-def test_what_follows_a_sidecar_waits_for_its_startup_probe(api: Any, until: Until, tmp_path: Path) -> None:
+def test_what_follows_a_sidecar_waits_for_its_startup_probe(api: Any, tmp_path: Path) -> None:
     init = [sidecar("proxy", SERVE, startupProbe=exists("/shared/up")), container("setup", "true")]
     run(api, "waits", tmp_path, init, [container("web", SERVE), container("metrics", SERVE)])
     events = "/api/v1/namespaces/default/events?fieldSelector=involvedObject.name=waits,reason=Unhealthy"
-    until(lambda: any(each["count"] > 1 for each in api.call("GET", events)["items"]), "two probes failed")
+    wait_until(
+        lambda: any(each["count"] > 1 for each in api.call("GET", events)["items"]), "two probes failed"
+    )
     assert api.phase("waits") == "Pending"
     assert status_of(api, "waits", "setup")["state"] == {"waiting": {"reason": "PodInitializing"}}
 
     (tmp_path / "up").touch()
-    until(lambda: condition(api, "waits", "Ready")["status"] == "True")
+    wait_until(lambda: condition(api, "waits", "Ready")["status"] == "True")
     status = api.pod("waits")["status"]
     assert [each["name"] for each in status["initContainerStatuses"]] == ["proxy", "setup"]
     assert [each["name"] for each in status["containerStatuses"]] == ["metrics", "web"]
@@ -62,7 +66,7 @@ def test_what_follows_a_sidecar_waits_for_its_startup_probe(api: Any, until: Unt
 
 
 def test_a_sidecar_restarts_whatever_the_pods_policy_and_counts_for_readiness(
-    api: Any, until: Until, tmp_path: Path
+    api: Any, tmp_path: Path
 ) -> None:
     script = "echo hello; until rm /shared/quit 2>/dev/null; do sleep 0.05; done"
     ports = [{"name": "front", "containerPort": 15001}]
@@ -70,13 +74,13 @@ def test_a_sidecar_restarts_whatever_the_pods_policy_and_counts_for_readiness(
     service = {"selector": {"app": "meshed"}, "ports": [{"port": 80, "targetPort": "front"}]}
     api.create("services", "Service", "meshed", spec=service)
     run(api, "meshed", tmp_path, [proxy], [container("web", SERVE)], labels={"app": "meshed"})
-    until(lambda: api.phase("meshed") == "Running")
+    wait_until(lambda: api.phase("meshed") == "Running")
     assert condition(api, "meshed", "Ready")["message"] == "containers with unready status: [proxy]"
 
     (tmp_path / "quit").touch()
-    until(lambda: (it := status_of(api, "meshed", "proxy"))["restartCount"] == 1 and it["started"])
+    wait_until(lambda: (it := status_of(api, "meshed", "proxy"))["restartCount"] == 1 and it["started"])
     (tmp_path / "ready").touch()
-    until(lambda: condition(api, "meshed", "Ready")["status"] == "True")
+    wait_until(lambda: condition(api, "meshed", "Ready")["status"] == "True")
     assert status_of(api, "meshed", "web")["restartCount"] == 0
     assert api.logs("meshed", "?container=proxy&previous=true") == "hello\n"
     (subset,) = api.call("GET", "/api/v1/namespaces/default/endpoints/meshed")["subsets"]
@@ -87,9 +91,7 @@ def test_a_sidecar_restarts_whatever_the_pods_policy_and_counts_for_readiness(
     api.delete("pods", "meshed", 0)
 
 
-def test_sidecars_stop_after_the_containers_and_in_reverse_order(
-    api: Any, until: Until, tmp_path: Path
-) -> None:
+def test_sidecars_stop_after_the_containers_and_in_reverse_order(api: Any, tmp_path: Path) -> None:
     def script(name: str, lingers_s: float) -> str:
         leave = f"sleep {lingers_s}; echo {name} >> /shared/order; exit"
         return f"trap '{leave}' TERM; touch /shared/{name}; {SERVE}"
@@ -97,20 +99,18 @@ def test_sidecars_stop_after_the_containers_and_in_reverse_order(
     # Signalled together, they would end in the opposite order.
     init = [sidecar("first", script("first", 0)), sidecar("second", script("second", 0.2))]
     run(api, "leaves", tmp_path, init, [container("web", script("web", 0.5))])
-    until(lambda: len(list(tmp_path.iterdir())) == 3, "all have their handlers")
+    wait_until(lambda: len(list(tmp_path.iterdir())) == 3, "all have their handlers")
     api.delete("pods", "leaves", 30)
-    until(lambda: api.pod("leaves") is None)
+    wait_until(lambda: api.pod("leaves") is None)
     assert (tmp_path / "order").read_text().split() == ["web", "second", "first"]
 
 
-def test_a_sidecar_gets_its_signal_even_if_a_container_uses_up_the_grace(
-    api: Any, until: Until, tmp_path: Path
-) -> None:
+def test_a_sidecar_gets_its_signal_even_if_a_container_uses_up_the_grace(api: Any, tmp_path: Path) -> None:
     script = f"trap 'touch /shared/flushed; exit' TERM; touch /shared/up; {SERVE}"
     run(api, "stubborn", tmp_path, [sidecar("shipper", script)], [container("web", SERVE)])
-    until(lambda: api.phase("stubborn") == "Running" and (tmp_path / "up").exists())
+    wait_until(lambda: api.phase("stubborn") == "Running" and (tmp_path / "up").exists())
     api.delete("pods", "stubborn", 1)
-    until(lambda: api.pod("stubborn") is None)
+    wait_until(lambda: api.pod("stubborn") is None)
     assert (tmp_path / "flushed").exists()
 
 
@@ -119,12 +119,12 @@ def test_a_sidecar_gets_its_signal_even_if_a_container_uses_up_the_grace(
     [("true", "true", "Succeeded"), ("true", "false", "Failed"), ("false", "true", "Failed")],
 )
 def test_a_pod_ends_with_its_work_however_its_sidecar_ends(
-    api: Any, until: Until, tmp_path: Path, setup: str, work: str, phase: str
+    api: Any, tmp_path: Path, setup: str, work: str, phase: str
 ) -> None:
     name = f"ends-{setup}-{work}"
     wait = "until test -e /shared/up; do sleep 0.05; done"
     proxy = sidecar("proxy", f"trap 'exit 7' TERM; touch /shared/up; {SERVE}")
     run(api, name, tmp_path, [proxy, container("setup", f"{wait}; {setup}")], [container("work", work)])
-    until(lambda: api.phase(name) in ("Succeeded", "Failed"))
+    wait_until(lambda: api.phase(name) in ("Succeeded", "Failed"))
     assert api.phase(name) == phase
     assert status_of(api, name, "proxy")["state"]["terminated"]["exitCode"] == 7

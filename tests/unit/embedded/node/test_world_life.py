@@ -34,8 +34,8 @@ from faultlab_embedded.world import (
 )
 from faultlab_embedded.world.home import Home
 
-from tests.e2e.lab import eventually
 from tests.support import ROOT
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 Until = Callable[..., Any]
@@ -124,12 +124,12 @@ def in_use() -> set[str]:
     return found
 
 
-def assert_nothing_left(pids: set[int], spaces: list[int], home: Path, until: Until) -> None:
-    until(lambda: not alive(pids), f"processes go: {pids}", deadline_s=5)
+def assert_nothing_left(pids: set[int], spaces: list[int], home: Path) -> None:
+    wait_until(lambda: not alive(pids), f"processes go: {pids}", within_s=5)
     ours = {os.readlink(f"/proc/self/ns/{kind}") for kind in ("net", "mnt", "pid")}
     theirs = {os.readlink(f"/proc/self/fd/{descriptor}") for descriptor in spaces} - ours
     assert theirs
-    until(lambda: not theirs & in_use(), "namespaces are empty", deadline_s=5)
+    wait_until(lambda: not theirs & in_use(), "namespaces are empty", within_s=5)
     for descriptor in spaces:
         os.close(descriptor)
     assert str(home) not in Path("/proc/self/mounts").read_text()
@@ -157,18 +157,18 @@ def test_static_pods_run_when_up_returns_and_objects_are_there(home: Path, start
 
 
 def test_a_static_pod_that_calls_the_api_at_once_finds_the_defined_kinds(
-    home: Path, start_world: Start, until: Until
+    home: Path, start_world: Start
 ) -> None:
     container = {**SLEEPER["spec"]["containers"][0], "command": ["python", "-c", CALLER]}  # type: ignore[index]
     caller = {**SLEEPER, "spec": {"containers": [container], "terminationGracePeriodSeconds": 0}}
     api = start_world(home, static_pods=[caller], definitions=lab_manifests.definitions())
     assert api.find("/apis/faultlab.dev/v1alpha1/stressfaults")
-    until(lambda: any("StressFaultList" in log.read_text() for log in home.glob("logs/*/c/0.log")))
+    wait_until(lambda: any("StressFaultList" in log.read_text() for log in home.glob("logs/*/c/0.log")))
     assert api.container("static")["restartCount"] == 0
 
 
 def test_a_temporary_world_gives_its_pods_no_time_to_save_what_it_discards(
-    home: Path, start_world: Start, until: Until, tmp_path: Path
+    home: Path, start_world: Start, tmp_path: Path
 ) -> None:
     shared = tmp_path / "shared"
     shared.mkdir()
@@ -178,7 +178,7 @@ def test_a_temporary_world_gives_its_pods_no_time_to_save_what_it_discards(
     mount = {"volumeMounts": [{"name": "shared", "mountPath": "/shared"}]}
     with hold(home):
         api.run("saver", ["sh", "-c", script], volumes=volumes, container=mount)
-        until((shared / "begun").exists)
+        wait_until((shared / "begun").exists)
     assert status(home) is None
     assert not (shared / "saved").exists()
 
@@ -200,18 +200,16 @@ def test_programs_below_tmp_are_seen_in_pods_that_have_a_tmp_of_their_own(
         assert text.split() == ["hello", programs.relative_to("/tmp").parts[0]]
 
 
-def test_static_pod_comes_back_when_deleted(home: Path, start_world: Start, until: Until) -> None:
+def test_static_pod_comes_back_when_deleted(home: Path, start_world: Start) -> None:
     api = start_world(home, static_pods=[SLEEPER])
     before = api.pod("static")
     assert "kubernetes.io/config.mirror" in before["metadata"]["annotations"]
     api.delete("pods", "static", 0)
-    until(lambda: (api.pod("static") or before)["metadata"]["uid"] != before["metadata"]["uid"])
-    until(lambda: "running" in api.container("static").get("state", {}))
+    wait_until(lambda: (api.pod("static") or before)["metadata"]["uid"] != before["metadata"]["uid"])
+    wait_until(lambda: "running" in api.container("static").get("state", {}))
 
 
-def test_down_ends_stubborn_pods_within_seconds_and_keeps_the_state(
-    home: Path, start_world: Start, until: Until
-) -> None:
+def test_down_ends_stubborn_pods_within_seconds_and_keeps_the_state(home: Path, start_world: Start) -> None:
     api = start_world(home)
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
     api.create("persistentvolumeclaims", "PersistentVolumeClaim", "disk", spec=claim)
@@ -221,23 +219,25 @@ def test_down_ends_stubborn_pods_within_seconds_and_keeps_the_state(
     spec = {"volumes": volumes, "container": mount, "terminationGracePeriodSeconds": 60}
     api.run("keeper", command, restartPolicy="Always", **spec)
     api.run("once", ["sleep", "1000"])
-    until(lambda: api.phase("keeper") == api.phase("once") == "Running")
+    wait_until(lambda: api.phase("keeper") == api.phase("once") == "Running")
     pids, spaces = inhabitants(api.info), namespaces(api.info)
     assert len(pids) >= 4
     began = time.monotonic()
     assert down(home)
     assert time.monotonic() - began < 5
-    assert_nothing_left(pids, spaces, home, until)
+    assert_nothing_left(pids, spaces, home)
     assert down(home) is False
     again = start_world(home)
-    until(lambda: again.container("keeper").get("ready"), "the pod runs again")
+    wait_until(lambda: again.container("keeper").get("ready"), "the pod runs again")
     assert again.container("keeper")["restartCount"] == 1
     assert again.phase("once") == "Failed", "restartPolicy Never is never run twice"
-    until(lambda: next((home / "claims").glob("*/f")).read_text() == "start\nstart\n", "its data is kept")
+    wait_until(
+        lambda: next((home / "claims").glob("*/f")).read_text() == "start\nstart\n", "its data is kept"
+    )
 
 
 def test_a_pod_that_had_ended_when_its_deletion_was_cut_short_goes_with_the_next_world(
-    home: Path, start_world: Start, until: Until
+    home: Path, start_world: Start
 ) -> None:
     database = Home(home).database
     database.parent.mkdir(parents=True)
@@ -251,10 +251,10 @@ def test_a_pod_that_had_ended_when_its_deletion_was_cut_short_goes_with_the_next
 
     api = start_world(home)
 
-    until(lambda: api.pod("late") is None, "it goes")
+    wait_until(lambda: api.pod("late") is None, "it goes")
 
 
-def test_world_whose_launcher_was_killed_ends_by_itself(home: Path, start_world: Start, until: Until) -> None:
+def test_world_whose_launcher_was_killed_ends_by_itself(home: Path, start_world: Start) -> None:
     start_world(home.with_name("probe"))  # skips where namespaces are forbidden
     down(home.with_name("probe"), purge=True)
     script = (
@@ -262,30 +262,28 @@ def test_world_whose_launcher_was_killed_ends_by_itself(home: Path, start_world:
     )
     launcher = subprocess.Popen([sys.executable, "-c", script, str(home)])
     place = Home(home)
-    until(lambda: place.is_alive(), "the supervisor has begun")
+    wait_until(lambda: place.is_alive(), "the supervisor has begun")
     assert status(home) is None
     launcher.kill()
     launcher.wait()
-    until(lambda: not place.is_alive(), "it ends")
+    wait_until(lambda: not place.is_alive(), "it ends")
     assert not place.info.exists()
 
 
 @pytest.mark.parametrize("victim", ["pid", "world_pid"])
 @pytest.mark.root
-def test_sigkill_of_supervisor_or_world_leaves_nothing(
-    victim: str, home: Path, start_world: Start, until: Until
-) -> None:
+def test_sigkill_of_supervisor_or_world_leaves_nothing(victim: str, home: Path, start_world: Start) -> None:
     api = start_world(home, static_pods=[SLEEPER])
     pids, spaces = inhabitants(api.info), namespaces(api.info)
     assert len(pids) >= 3
     os.kill(getattr(api.info, victim), signal.SIGKILL)
-    assert_nothing_left(pids, spaces, home, until)
+    assert_nothing_left(pids, spaces, home)
     again = start_world(home, static_pods=[SLEEPER])
     assert "running" in again.container("static")["state"]
 
 
 def test_sigkill_of_the_only_holder_ends_a_world_that_is_not_persistent(
-    home: Path, start_world: Start, until: Until
+    home: Path, start_world: Start
 ) -> None:
     api = start_world(home, static_pods=[SLEEPER], persist=False)
     pids, spaces = inhabitants(api.info), namespaces(api.info)
@@ -295,8 +293,8 @@ def test_sigkill_of_the_only_holder_ends_a_world_that_is_not_persistent(
     holder.kill()
     holder.wait()
     holder.stdout.close()
-    assert_nothing_left(pids, spaces, home, until)
-    until(lambda: {entry.name for entry in home.iterdir()} <= {"world.log", "alive", "starting"})
+    assert_nothing_left(pids, spaces, home)
+    wait_until(lambda: {entry.name for entry in home.iterdir()} <= {"world.log", "alive", "starting"})
 
 
 def test_last_of_two_holders_ends_the_world(home: Path, start_world: Start) -> None:
@@ -332,13 +330,11 @@ def test_state_from_before_outlives_a_world_that_is_not_persistent(home: Path, s
     assert start_world(home).find("/api/v1/namespaces/default/configmaps/mine")
 
 
-def test_temporary_state_does_not_come_back_after_a_sigkill(
-    home: Path, start_world: Start, until: Until
-) -> None:
+def test_temporary_state_does_not_come_back_after_a_sigkill(home: Path, start_world: Start) -> None:
     api = start_world(home, persist=False)
     api.create("configmaps", "ConfigMap", "mine")
     os.kill(api.info.pid, signal.SIGKILL)
-    until(lambda: status(home) is None)
+    wait_until(lambda: status(home) is None)
     again = start_world(home)
     assert again.find("/api/v1/namespaces/default/configmaps/mine") is None
 
@@ -427,7 +423,7 @@ def test_a_start_that_is_interrupted_at_once_makes_no_world(
     monkeypatch.setattr("faultlab_embedded.world.launcher.end", lambda _: None)
     with pytest.raises(KeyboardInterrupt):
         up(tmp_path, persist=False)
-    eventually("the supervisor has claimed the home", lambda: Home(tmp_path).supervisor_pid())
+    wait_until(lambda: Home(tmp_path).supervisor_pid(), "the supervisor has claimed the home")
     assert Home(tmp_path).wait_dead(30)
     assert Home(tmp_path).log.read_text() == ""
     assert not Home(tmp_path).temporary.exists()

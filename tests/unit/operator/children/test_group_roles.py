@@ -11,6 +11,7 @@ from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.group import group_system
 from faultlab_operator.systems.paxos.resource import PaxosGroup
 
+from tests.support.polling import until
 from tests.unit.operator.lab import running_lab
 
 POSTGRES = Server("postgres:18-bookworm", ("postgres",), port=5432, user=999)
@@ -24,7 +25,7 @@ GROUP = {"metadata": {"name": "demo", "namespace": "lab", "uid": "1"}}
 
 
 @pytest.mark.slow
-async def test_each_role_runs_its_program_its_server_or_both(members, until, monkeypatch):
+async def test_each_role_runs_its_program_its_server_or_both(members, monkeypatch):
     monkeypatch.setitem(SYSTEMS, "PaxosGroup", group_system(PaxosGroup, lambda _: PLAN, endpoints="orders"))
     async with running_lab(members) as lab:
         lab.apply("PaxosGroup", "demo", {})

@@ -17,6 +17,7 @@ from faultlab_operator.kube.lease import GIVE_UP_S, LEASE, LeaderLock
 
 from tests.support.budget import budget
 from tests.support.fake_clocks import ManualClock
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, client, resource_of, serving
 
 pytestmark = pytest.mark.usefixtures("short_waits")
@@ -146,7 +147,7 @@ def lease(registry: Any) -> dict[str, Any]:
 
 
 async def test_the_second_waits_until_the_first_releases(
-    locks: Any, until: Any, caplog: pytest.LogCaptureFixture
+    locks: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level("INFO")
     registry, make = locks
@@ -177,7 +178,7 @@ async def test_two_at_once_and_one_has_it(locks: Any) -> None:
 
 
 async def test_a_silent_holders_lock_is_had_after_its_duration(
-    locks: Any, until: Any, caplog: pytest.LogCaptureFixture
+    locks: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level("INFO")
     registry, make = locks
@@ -192,7 +193,7 @@ async def test_a_silent_holders_lock_is_had_after_its_duration(
     assert lease(registry)["holderIdentity"] == "successor"
 
 
-async def test_renewals_go_on_and_a_deleted_lease_comes_back(locks: Any, until: Any) -> None:
+async def test_renewals_go_on_and_a_deleted_lease_comes_back(locks: Any) -> None:
     registry, make = locks
     lock = await make("only", ManualClock(1000.0))
     await lock.acquire()
@@ -205,7 +206,7 @@ async def test_renewals_go_on_and_a_deleted_lease_comes_back(locks: Any, until: 
 
 
 async def test_whoever_cannot_renew_stops_before_another_may_begin_and_ends_after_a_while(
-    until: Any, caplog: pytest.LogCaptureFixture
+    caplog: pytest.LogCaptureFixture,
 ) -> None:
     clock = ManualClock(1000.0)
     async with AsyncExitStack() as server:
@@ -225,7 +226,7 @@ async def test_whoever_cannot_renew_stops_before_another_may_begin_and_ends_afte
                 await asyncio.wait_for(keeping, 5)
 
 
-async def test_a_late_renewal_is_taken_if_nobody_else_has_written_meanwhile(locks: Any, until: Any) -> None:
+async def test_a_late_renewal_is_taken_if_nobody_else_has_written_meanwhile(locks: Any) -> None:
     _, make = locks
     clock = ManualClock(1000.0)
     lock = await make("slow", clock)
@@ -238,7 +239,7 @@ async def test_a_late_renewal_is_taken_if_nobody_else_has_written_meanwhile(lock
 
 
 async def test_a_lock_that_another_had_meanwhile_is_not_taken_back(
-    locks: Any, until: Any, caplog: pytest.LogCaptureFixture
+    locks: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level("INFO")
     _, make = locks
@@ -263,7 +264,7 @@ async def test_whoever_sees_another_holder_ends_at_once(locks: Any) -> None:
         await asyncio.wait_for(lock.keep(), 5)
 
 
-async def test_an_api_server_that_is_away_is_waited_for(until: Any, caplog: pytest.LogCaptureFixture) -> None:
+async def test_an_api_server_that_is_away_is_waited_for(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("INFO")
     with socket.socket() as refusing:
         refusing.bind(("127.0.0.1", 0))

@@ -11,6 +11,8 @@ import pytest
 from faultlab_operator.core import Key, SystemClock, WorkQueue
 from faultlab_operator.core.queue import BACKOFF_S, MIN_INTERVAL_S
 
+from tests.support.polling import until
+
 pytestmark = pytest.mark.usefixtures("short_waits")
 
 A, B = Key("RaftCluster", "ns", "a"), Key("RaftCluster", "ns", "b")
@@ -51,7 +53,7 @@ async def running(reconciler: Recording) -> AsyncIterator[WorkQueue]:
     assert not any(reconciler.running.values())
 
 
-async def test_many_wakes_of_a_key_are_one_reconcile(until: Any) -> None:
+async def test_many_wakes_of_a_key_are_one_reconcile() -> None:
     reconciler = Recording()
     async with running(reconciler) as queue:
         for _ in range(100):
@@ -61,7 +63,7 @@ async def test_many_wakes_of_a_key_are_one_reconcile(until: Any) -> None:
     assert reconciler.reconciles[A] == 1
 
 
-async def test_what_was_done_is_counted_by_kind_and_outcome(until: Any) -> None:
+async def test_what_was_done_is_counted_by_kind_and_outcome() -> None:
     reconciler = Recording(takes_s=0.02)
     async with running(reconciler) as queue:
         queue.wake(A)
@@ -72,7 +74,7 @@ async def test_what_was_done_is_counted_by_kind_and_outcome(until: Any) -> None:
         assert queue.took_s["RaftCluster"] >= 0.04
 
 
-async def test_a_key_is_never_reconciled_twice_at_once_and_no_wake_is_lost(until: Any) -> None:
+async def test_a_key_is_never_reconciled_twice_at_once_and_no_wake_is_lost() -> None:
     reconciler = Recording(takes_s=0.05)
     async with running(reconciler) as queue:
         queue.wake(A)
@@ -96,7 +98,7 @@ async def test_a_key_that_is_woken_all_the_time_is_reconciled_at_a_bounded_rate(
     assert min(pauses) > MIN_INTERVAL_S * 0.9
 
 
-async def test_a_key_is_reconciled_again_after_the_time_that_it_asked_for(until: Any) -> None:
+async def test_a_key_is_reconciled_again_after_the_time_that_it_asked_for() -> None:
     reconciler = Recording(again_s=0.1)
     async with running(reconciler) as queue:
         queue.wake(A)
@@ -104,7 +106,7 @@ async def test_a_key_is_reconciled_again_after_the_time_that_it_asked_for(until:
     assert reconciler.at[2] - reconciler.at[0] >= 0.19
 
 
-async def test_a_wake_comes_before_a_later_reconcile_that_was_planned(until: Any) -> None:
+async def test_a_wake_comes_before_a_later_reconcile_that_was_planned() -> None:
     reconciler = Recording(again_s=60)
     async with running(reconciler) as queue:
         queue.wake(A)
@@ -114,7 +116,7 @@ async def test_a_wake_comes_before_a_later_reconcile_that_was_planned(until: Any
 
 
 async def test_a_key_that_fails_is_tried_again_after_growing_pauses_and_holds_up_no_other(
-    until: Any, monkeypatch: pytest.MonkeyPatch
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     # A key that had to wait for the third pause would never have its turn.
     monkeypatch.setattr("faultlab_operator.core.queue.BACKOFF_S", (*BACKOFF_S[:2], 3600.0))
@@ -147,7 +149,7 @@ async def test_nothing_to_do_costs_nothing() -> None:
     assert starts <= 1
 
 
-async def test_keys_of_unknown_kinds_are_passed_over(until: Any) -> None:
+async def test_keys_of_unknown_kinds_are_passed_over() -> None:
     reconciler = Recording()
     async with running(reconciler) as queue:
         queue.wake(Key("Other", "ns", "x"))

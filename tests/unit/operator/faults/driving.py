@@ -1,14 +1,13 @@
 """The partition reconciler at work, as the work queue has it."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Any
 
 from faultlab_operator.core import Key
 from faultlab_operator.faults.reconciler import FaultReconciler
 
-from tests.unit.operator.faults.fakes import Lab, loop_time
+from tests.unit.operator.faults.fakes import Lab
 
 MINORITY = {"type": "minority", "with": {"role": "leader"}, "size": 2}
 
@@ -34,10 +33,3 @@ async def driven(lab: Lab, *keys: Key) -> AsyncIterator[FaultReconciler]:
         for result in results:
             if not isinstance(result, asyncio.CancelledError):
                 raise AssertionError("a reconcile failed") from result  # type: ignore[misc]
-
-
-async def until(what: Callable[[], Any], within_s: float = 5.0) -> None:
-    deadline = loop_time() + within_s
-    while not what():
-        assert loop_time() < deadline, "it did not come to be in time"
-        await asyncio.sleep(0.01)

@@ -12,7 +12,7 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.access import CONSENT
 from faultlab_operator.faults.reconciler import FaultReconciler
 
-from tests.unit.operator.fake_members import until
+from tests.support.polling import until
 from tests.unit.operator.faults.fakes import NAMESPACE
 from tests.unit.operator.faults.stepping import SteppedLab
 

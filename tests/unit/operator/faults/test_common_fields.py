@@ -16,7 +16,7 @@ from faultlab_operator.faults.roles import Members, members_of
 from faultlab_operator.faults.rounds import next_time
 from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
 
-from tests.unit.operator.faults.driving import until
+from tests.support.polling import until
 from tests.unit.operator.faults.fakes import MEMBERS, NAMESPACE
 from tests.unit.operator.faults.stepping import SteppedLab
 

@@ -17,7 +17,8 @@ from faultlab_operator.faults.scope import find_scope, place_pods
 from faultlab_operator.faults.target_selection import choose
 from faultlab_operator.scenario.observation import see_fault
 
-from tests.unit.operator.faults.driving import driven, until
+from tests.support.polling import until
+from tests.unit.operator.faults.driving import driven
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab, make_lab
 
 Object = dict[str, Any]

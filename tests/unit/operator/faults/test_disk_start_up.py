@@ -12,7 +12,8 @@ from faultlab_operator.core import Key
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.leases import OWNER
 
-from tests.unit.operator.faults.driving import driven, until
+from tests.support.polling import until
+from tests.unit.operator.faults.driving import driven
 from tests.unit.operator.faults.fakes import NAMESPACE, FakeAgents, Lab, make_lab
 
 pytestmark = pytest.mark.slow
@@ -58,7 +59,7 @@ async def starved(clock: Any) -> AsyncIterator[tuple[Lab, TracingAgents]]:
 
 async def test_a_tracer_that_attaches_late_still_injects_the_fault(loop_clock: Any) -> None:
     async with starved(loop_clock) as (lab, agents):
-        await until(lambda: loop_clock.elapsed_s > 12, 60)
+        await until(lambda: loop_clock.elapsed_s > 12, within_s=60)
         assert lab.conditions(KEY)["Injected"] == "Unknown"
         agents.problem = ""
         await until(lambda: lab.conditions(KEY)["Injected"] == "True")
@@ -66,6 +67,6 @@ async def test_a_tracer_that_attaches_late_still_injects_the_fault(loop_clock: A
 
 async def test_a_tracer_that_never_attaches_is_given_up(loop_clock: Any) -> None:
     async with starved(loop_clock) as (lab, agents):
-        await until(lambda: lab.conditions(KEY).get("Injected") == "False", 16)
+        await until(lambda: lab.conditions(KEY).get("Injected") == "False", within_s=16)
         await until(lambda: not any(agents.held.values()))
     assert STARVED in lab.message(KEY, "Injected")

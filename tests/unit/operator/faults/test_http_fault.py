@@ -13,7 +13,8 @@ from faultlab_operator.faults.http import FAULT
 from faultlab_operator.faults.reconciler import INJECT_WINDOW_S
 from faultlab_operator.faults.scope import find_scope
 
-from tests.unit.operator.faults.driving import driven, until
+from tests.support.polling import until
+from tests.unit.operator.faults.driving import driven
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab
 from tests.unit.operator.faults.relay_lab import SPEC, relay_lab, run_shop
 from tests.unit.operator.faults.test_services import chosen
@@ -146,7 +147,7 @@ async def test_it_is_proven_only_by_a_request_that_it_affected_and_keeps_its_las
         await until(lambda: lab.conditions(key)["EffectObserved"] == "True")
         assert "message" not in lab.status(key)
         lab.agents.figures = {"seen": 20, "matched": 10, "affected": 3}
-        await until(lambda: lab.conditions(key).get("HealVerified") == "True", 15)
+        await until(lambda: lab.conditions(key).get("HealVerified") == "True", within_s=15)
     assert lab.status(key)["requests"] == {"seen": 40, "matched": 20, "affected": 6}
     assert "Interrupted" not in lab.conditions(key)
     assert [reason for reason, _ in lab.kube.events].count("EffectNotObserved") == 1
@@ -169,7 +170,7 @@ async def test_a_relay_or_agent_that_ends_interrupts_it_and_a_pause_does_not(
             await applied(lab, paused=True)
             await until(lambda: lab.conditions(key).get("Lifted") == "True")
             await applied(lab, paused=False)
-        await until(lambda: lab.conditions(key).get("HealVerified") == "True", 15)
+        await until(lambda: lab.conditions(key).get("HealVerified") == "True", within_s=15)
     assert lab.status(key).get("reason") == (None if what == "pause" else "RelayLost")
     assert lab.status(key)["requests"]["affected"] == (2 if what == "relay" else 4)
 
@@ -179,7 +180,7 @@ async def test_relays_may_take_longer_to_start_than_other_injections(loop_clock:
     lab.agents.starting = True
     key = await applied(lab)
     async with driven(lab, key):
-        await until(lambda: loop_clock.elapsed_s > 2 * INJECT_WINDOW_S, 60)
+        await until(lambda: loop_clock.elapsed_s > 2 * INJECT_WINDOW_S, within_s=60)
         lab.agents.starting = False
         await until(lambda: lab.status(key)["state"] == "Active")
 

@@ -14,7 +14,8 @@ from faultlab_operator.faults.pods import PodAt
 from faultlab_operator.faults.resource import FaultResource, FaultSpec, FaultStatus
 
 from tests.support.fake_clocks import ManualClock
-from tests.unit.operator.faults.driving import MINORITY, driven, until
+from tests.support.polling import until
+from tests.unit.operator.faults.driving import MINORITY, driven
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab, make_lab
 
 

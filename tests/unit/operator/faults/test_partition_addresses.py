@@ -8,7 +8,8 @@ from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.scope import find_scope
 
 from tests.support.fake_clocks import ManualClock
-from tests.unit.operator.faults.driving import MINORITY, driven, until
+from tests.support.polling import until
+from tests.unit.operator.faults.driving import MINORITY, driven
 from tests.unit.operator.faults.fakes import MEMBERS, NAMESPACE, Lab, make_lab
 
 

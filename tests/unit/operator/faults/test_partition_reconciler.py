@@ -9,7 +9,8 @@ from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.systems import SYSTEMS
 
 from tests.support.fake_clocks import ManualClock
-from tests.unit.operator.faults.driving import MINORITY, driven, until
+from tests.support.polling import until
+from tests.unit.operator.faults.driving import MINORITY, driven
 from tests.unit.operator.faults.fakes import MEMBERS, NAMESPACE, Lab, loop_time, make_lab
 
 
@@ -156,7 +157,9 @@ async def test_a_restarted_pod_is_put_under_the_fault_again(lab: Lab) -> None:
         inside = lab.status(key)["cutOff"][0]
         outside = next(name for name in MEMBERS if name not in lab.status(key)["cutOff"])
         lab.pod(inside, "10.0.0.77", "node-1", uid="2")
-        await until(lambda: lab.agents.is_cut(inside, outside) and lab.agents.is_cut(outside, inside), 2.0)
+        await until(
+            lambda: lab.agents.is_cut(inside, outside) and lab.agents.is_cut(outside, inside), within_s=2.0
+        )
         pods = {
             deaf.pod.container_id
             for faults in lab.agents.held.values()

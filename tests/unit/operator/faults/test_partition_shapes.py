@@ -8,7 +8,8 @@ from faultlab_chaos.contract import grudges
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.reconciler import FaultReconciler
 
-from tests.unit.operator.faults.driving import driven, until
+from tests.support.polling import until
+from tests.unit.operator.faults.driving import driven
 from tests.unit.operator.faults.fakes import MEMBERS, make_lab
 from tests.unit.operator.faults.stepping import ManualClock
 from tests.unit.operator.faults.test_selection import chosen

@@ -11,7 +11,8 @@ from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.scope import find_scope
 from faultlab_operator.faults.target_selection import choose_now, note_services
 
-from tests.unit.operator.faults.driving import driven, until
+from tests.support.polling import until
+from tests.unit.operator.faults.driving import driven
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab, make_lab
 
 SHOP = {"system": {"kind": "ExistingSystem", "name": "shop"}}

@@ -15,6 +15,8 @@ from typing import Any
 
 import aiohttp
 
+from tests.support.polling import until
+
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
 OPTIONS = (
     "--headless", "--no-sandbox", "--disable-gpu", "--remote-debugging-port=0", "--no-first-run",
@@ -61,11 +63,7 @@ class Browser:
         return answer["result"].get("value")
 
     async def until(self, script: str, within_s: float = 20.0) -> Any:
-        deadline = asyncio.get_running_loop().time() + within_s
-        while not (value := await self.run(script)):
-            assert asyncio.get_running_loop().time() < deadline, f"{script} not within {within_s} s"
-            await asyncio.sleep(0.03)
-        return value
+        return await until(lambda: self.run(script), script, within_s)
 
     async def close(self) -> None:
         self._task.cancel()

@@ -1,7 +1,6 @@
 """The operator's HTTP servers on loopback, over a cache that tests fill and a store in a folder."""
 
-import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
@@ -165,14 +164,3 @@ async def serving(lab: Lab) -> AsyncIterator[tuple[aiohttp.ClientSession, aiohtt
     ):
         yield page, loads
     await pages.close()
-
-
-async def until(true: Callable[[], Awaitable[Any]], within_s: float = 20.0) -> Any:
-    """What `true()` gives once it is truthy; fails when it is not in time."""
-    deadline = asyncio.get_running_loop().time() + within_s
-    while True:
-        value = await true()
-        if value:
-            return value
-        assert asyncio.get_running_loop().time() < deadline, f"not within {within_s} s"
-        await asyncio.sleep(0.02)

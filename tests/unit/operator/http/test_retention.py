@@ -19,7 +19,8 @@ from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario import retention
 from faultlab_operator.scenario.retention import Bounds, RunRetention, beyond
 
-from tests.unit.operator.http.pages_lab import NOW, Lab, make_lab, until
+from tests.support.polling import until
+from tests.unit.operator.http.pages_lab import NOW, Lab, make_lab
 
 ROOMY = {"keep_runs": 100, "keep_bytes": 10**9, "keep_age_s": 1e9}
 

@@ -21,7 +21,8 @@ from aiohttp import web
 from faultlab.contract.ports import ADMIN_PORT
 
 from tests.support import ROOT
-from tests.unit.operator.http.pages_lab import Lab, serving, until
+from tests.support.polling import until
+from tests.unit.operator.http.pages_lab import Lab, serving
 from tests.unit.workloads.load.stores import free_ports
 
 MEMBER, GONE, STRANGER = "127.77.5.1", "127.77.5.2", "127.77.5.3"

@@ -22,6 +22,8 @@ from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection, find_connection
 from faultlab_operator.process import _kopf_settings
 
+from tests.support.polling import until
+
 
 class ApiServer:
     """Knows the kinds, has no object, and ends each watch at once; `valid` are the tokens that it takes."""
@@ -86,9 +88,7 @@ async def api(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[ApiServer]:
     await runner.cleanup()
 
 
-async def test_watches_and_requests_go_on_with_the_newer_token(
-    api: ApiServer, tmp_path: Path, until: Any
-) -> None:
+async def test_watches_and_requests_go_on_with_the_newer_token(api: ApiServer, tmp_path: Path) -> None:
     file = tmp_path / "token"
     file.write_text("first")
     user = {"tokenFile": str(file), "as": "ann", "as-groups": ["dev", "ops"]}

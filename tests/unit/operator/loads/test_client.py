@@ -21,6 +21,7 @@ from faultlab_operator.scenario.dry_run import unsupported_expectations
 from faultlab_operator.systems.existing.own_client import ClientReader, leader_seen_by
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 from tests.unit.operator.loads.test_secrets import ENABLED, LOGIN, SYSTEM, make_secret, variables_of
 from tests.unit.operator.scenario.simulated_world import spec as scenario_spec
@@ -46,9 +47,7 @@ def _reason(lab: Lab) -> Any:
     return lab.condition("LoadTest", "mine", "Ready").get("reason")
 
 
-async def test_the_login_of_somebody_elses_system_reaches_a_client_only_if_it_opts_in(
-    lab: Lab, until: Any
-) -> None:
+async def test_the_login_of_somebody_elses_system_reaches_a_client_only_if_it_opts_in(lab: Lab) -> None:
     make_secret(lab, "theirs", LOGIN, labels={})
     lab.apply("ExistingSystem", "shop", STORE | {"credentials": {"secretName": "theirs"}})
     lab.apply("LoadTest", "mine", LOAD)
@@ -64,14 +63,14 @@ async def test_the_login_of_somebody_elses_system_reaches_a_client_only_if_it_op
     assert (config.login_dir, config.locustfile, config.own_client.code.place) == (None, None, "client.py")
 
 
-async def test_a_system_that_speaks_client_gets_no_other_load(lab: Lab, until: Any) -> None:
+async def test_a_system_that_speaks_client_gets_no_other_load(lab: Lab) -> None:
     lab.apply("ExistingSystem", "shop", STORE)
     lab.apply("LoadTest", "mine", {"system": SYSTEM, "locustfile": {"inline": "code"}})
     await until(lambda: _reason(lab) == "WrongProtocol")
 
 
 async def test_the_leader_is_whom_the_load_names_if_that_is_a_member(
-    lab: Lab, until: Any, monkeypatch: pytest.MonkeyPatch
+    lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab.apply("ExistingSystem", "shop", STORE)
     lab.apply("LoadTest", "mine", LOAD)

@@ -16,6 +16,7 @@ from faultlab_operator.loads.pod import load_children
 from faultlab_operator.members.loads import LoadsHub
 from faultlab_operator.systems.contract import Tls
 
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 from tests.unit.operator.systems.existing import test_service as shop
 
@@ -88,7 +89,7 @@ def test_the_pod_finds_the_files_where_its_configuration_says() -> None:
     ],
 )
 async def test_files_that_cannot_be_laid_out_keep_the_pod_from_being_made(
-    lab: Lab, until: Any, own: dict[str, Any], says: str
+    lab: Lab, own: dict[str, Any], says: str
 ) -> None:
     lab.apply("LoadTest", "mine", {"system": SYSTEM, "locustfile": own})
     await until(lambda: says in ready(lab).get("message", ""))
@@ -106,9 +107,7 @@ async def test_only_certificates_are_taken_from_the_secret_of_the_ca(lab: Lab) -
             await certificates(lab.services.kube, NAMESPACE, tls)
 
 
-async def test_a_load_waits_for_its_config_map_and_fails_on_an_image_that_is_not_there(
-    lab: Lab, until: Any
-) -> None:
+async def test_a_load_waits_for_its_config_map_and_fails_on_an_image_that_is_not_there(lab: Lab) -> None:
     locustfile = {"configMap": {"name": "files", "key": "shop.py"}, "image": "example/load:1"}
     lab.apply("LoadTest", "mine", {"system": SYSTEM, "locustfile": locustfile})
     await until(lambda: "there is no ConfigMap files" in ready(lab).get("message", ""))
@@ -128,7 +127,7 @@ async def test_a_load_waits_for_its_config_map_and_fails_on_an_image_that_is_not
 
 
 @pytest.mark.slow
-async def test_a_store_takes_no_locustfile(lab: Lab, members: list[Any], until: Any) -> None:
+async def test_a_store_takes_no_locustfile(lab: Lab, members: list[Any]) -> None:
     for member in members:
         member.leader = "demo-0"
     members[0].role = "leader"

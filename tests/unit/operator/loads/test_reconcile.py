@@ -11,6 +11,7 @@ from faultlab.contract.labels import SCENARIO
 from faultlab.contract.load import Arrival, LoadChange, LoadConfig, LoadOffer, LoadStatus, LoadWindow
 
 from tests.support.free_ports import free_port
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("short_waits")]
@@ -95,7 +96,7 @@ def phase(lab: Lab) -> str | None:
     return ((lab.get("LoadTest", "demo") or {}).get("status") or {}).get("phase")
 
 
-async def started(lab: Lab, until: Any) -> None:
+async def started(lab: Lab) -> None:
     """A load whose pod runs, as far as objects can."""
     lab.apply("RaftCluster", "demo", {})
     lab.apply("LoadTest", "demo", SPEC)
@@ -104,7 +105,7 @@ async def started(lab: Lab, until: Any) -> None:
     await until(lambda: phase(lab) == "Running")
 
 
-async def test_a_load_waits_for_its_system_and_says_which(lab: Lab, until: Any) -> None:
+async def test_a_load_waits_for_its_system_and_says_which(lab: Lab) -> None:
     lab.apply("LoadTest", "demo", SPEC)
     await until(lambda: phase(lab) == "Waiting")
     condition = lab.condition("LoadTest", "demo", "Ready")
@@ -115,8 +116,8 @@ async def test_a_load_waits_for_its_system_and_says_which(lab: Lab, until: Any) 
     await until(lambda: lab.get("Pod", "demo-load"))
 
 
-async def test_a_load_offers_its_operations_to_all_members(lab: Lab, until: Any) -> None:
-    await started(lab, until)
+async def test_a_load_offers_its_operations_to_all_members(lab: Lab) -> None:
+    await started(lab)
     found = lab.get("ConfigMap", "demo-load-config")
     assert found is not None
     config = msgspec.json.decode(found["data"]["config.json"], type=LoadConfig)
@@ -124,9 +125,9 @@ async def test_a_load_offers_its_operations_to_all_members(lab: Lab, until: Any)
     assert config.key_prefix
 
 
-async def test_numbers_and_page_are_in_the_status(lab: Lab, load: FakeLoad, until: Any) -> None:
+async def test_numbers_and_page_are_in_the_status(lab: Lab, load: FakeLoad) -> None:
     load.ok = 100
-    await started(lab, until)
+    await started(lab)
     status = lab.get("LoadTest", "demo")["status"]  # type: ignore[index]
     assert (status["operations"], status["ok"], status["fail"], status["info"]) == (105, 100, 2, 3)
     assert (status["operationsPerSecond"], status["p50Ms"], status["p99Ms"]) == (400.0, 1.23, 9.88)
@@ -135,32 +136,30 @@ async def test_numbers_and_page_are_in_the_status(lab: Lab, load: FakeLoad, unti
     await until(lambda: lab.get("LoadTest", "demo")["status"]["ok"] == 5000)  # type: ignore[index]
 
 
-async def test_a_load_follows_the_users_and_the_rate_of_its_spec(
-    lab: Lab, load: FakeLoad, until: Any
-) -> None:
-    await started(lab, until)
+async def test_a_load_follows_the_users_and_the_rate_of_its_spec(lab: Lab, load: FakeLoad) -> None:
+    await started(lab)
     arrival = {"mode": "constantRate", "operationsPerSecond": 50}
     lab.apply("LoadTest", "demo", {**SPEC, "users": 4, "arrival": arrival})
     await until(lambda: load.told == LoadOffer(4, Arrival("constantRate", 50)))
 
 
-async def test_a_load_that_does_not_keep_up_says_so(lab: Lab, load: FakeLoad, until: Any) -> None:
+async def test_a_load_that_does_not_keep_up_says_so(lab: Lab, load: FakeLoad) -> None:
     load.due = 600
-    await started(lab, until)
+    await started(lab)
     message = lab.condition("LoadTest", "demo", "Ready")["message"]
     assert message == "20 users; running, with 400 of the 600 operations/s that are due"
 
 
-async def test_settings_that_were_set_aside_are_named(lab: Lab, load: FakeLoad, until: Any) -> None:
+async def test_settings_that_were_set_aside_are_named(lab: Lab, load: FakeLoad) -> None:
     load.plan = {"set_aside": ("master", "run-time")}
-    await started(lab, until)
+    await started(lab)
     assert lab.condition("LoadTest", "demo", "Ready")["message"].endswith("aside: master, run-time")
 
 
 async def test_a_load_that_was_stopped_on_its_page_says_so_and_is_left_alone(
-    lab: Lab, load: FakeLoad, until: Any
+    lab: Lab, load: FakeLoad
 ) -> None:
-    await started(lab, until)
+    await started(lab)
     told, expected = load.told, "the load was stopped on Locust's page, 3.0 s after its start"
     load.changes = (LoadChange("stopped", "page", 3, "2026-01-01T00:00:03Z", expected),)
     load.phase = "stopped"
@@ -178,9 +177,9 @@ async def test_a_load_that_was_stopped_on_its_page_says_so_and_is_left_alone(
     assert load.told is told
 
 
-async def test_a_loads_shape_and_its_end_are_in_the_status(lab: Lab, load: FakeLoad, until: Any) -> None:
+async def test_a_loads_shape_and_its_end_are_in_the_status(lab: Lab, load: FakeLoad) -> None:
     load.users, load.plan = 60, {"times": 3.0, "users_wanted": 60}
-    await started(lab, until)
+    await started(lab)
     assert lab.get("LoadTest", "demo")["status"]["times"] == 3  # type: ignore[index]
     assert lab.condition("LoadTest", "demo", "Ready")["message"] == "60 users; running"
     load.phase, load.plan = "finished", {"times": 3.0, "ended": "after 60 s"}
@@ -188,10 +187,8 @@ async def test_a_loads_shape_and_its_end_are_in_the_status(lab: Lab, load: FakeL
     assert lab.get("LoadTest", "demo")["status"]["ended"] == "after 60 s"  # type: ignore[index]
 
 
-async def test_a_load_that_is_asked_to_finish_says_so(
-    lab: Lab, load: FakeLoad, until: Any, tmp_path: Any
-) -> None:
-    await started(lab, until)
+async def test_a_load_that_is_asked_to_finish_says_so(lab: Lab, load: FakeLoad, tmp_path: Any) -> None:
+    await started(lab)
     await lab.services.loads.finish(NAMESPACE, "demo")
     await until(lambda: phase(lab) == "Finished")
     size = await lab.services.loads.fetch_history(
@@ -202,8 +199,8 @@ async def test_a_load_that_is_asked_to_finish_says_so(
     assert load.finished == 1
 
 
-async def test_a_load_pod_that_was_deleted_is_not_started_again(lab: Lab, until: Any) -> None:
-    await started(lab, until)
+async def test_a_load_pod_that_was_deleted_is_not_started_again(lab: Lab) -> None:
+    await started(lab)
     lab.registry.delete("pods", NAMESPACE, "demo-load", grace_seconds=0)
     await until(lambda: phase(lab) == "Failed")
     condition = lab.condition("LoadTest", "demo", "Ready")
@@ -212,8 +209,8 @@ async def test_a_load_pod_that_was_deleted_is_not_started_again(lab: Lab, until:
     assert lab.get("Pod", "demo-load") is None
 
 
-async def test_a_load_process_that_ended_fails_with_its_exit_code(lab: Lab, until: Any) -> None:
-    await started(lab, until)
+async def test_a_load_process_that_ended_fails_with_its_exit_code(lab: Lab) -> None:
+    await started(lab)
     ended = {"terminated": {"exitCode": 3, "reason": "Error", "message": "no such member"}}
     container = {
         "name": "load",
@@ -232,7 +229,7 @@ async def test_a_load_process_that_ended_fails_with_its_exit_code(lab: Lab, unti
 
 @pytest.mark.parametrize(("labels", "expected"), [({}, "Starting"), ({SCENARIO: "run"}, "Failed")])
 async def test_a_pod_that_cannot_start_says_why_and_only_a_run_gives_it_up(
-    lab: Lab, until: Any, labels: dict[str, str], expected: str
+    lab: Lab, labels: dict[str, str], expected: str
 ) -> None:
     lab.apply("RaftCluster", "demo", {})
     lab.apply("LoadTest", "demo", SPEC)

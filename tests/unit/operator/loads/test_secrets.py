@@ -12,6 +12,7 @@ from faultlab_operator.api import LoadTest
 from faultlab_operator.loads.own_code import CannotStart
 from faultlab_operator.loads.secrets import MOST_BYTES, copy_secrets
 
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 from tests.unit.operator.systems.existing import test_service as shop
 
@@ -58,9 +59,7 @@ def variables_of(lab: Lab) -> dict[str, str]:
     return variables
 
 
-async def test_the_pod_gets_variables_and_login_which_replace_those_of_the_manifest(
-    lab: Lab, until: Any
-) -> None:
+async def test_the_pod_gets_variables_and_login_which_replace_those_of_the_manifest(lab: Lab) -> None:
     make_secret(lab, "all", {"PIP_INDEX_URL": b"https://u:marker@index/simple", "TOKEN": b"first"})
     make_secret(lab, "api", {"api-token": b"marker ", "unnamed": b"marker"})
     make_secret(lab, "login", LOGIN)
@@ -83,7 +82,7 @@ async def test_the_pod_gets_variables_and_login_which_replace_those_of_the_manif
     assert "marker" not in str([config, lab.get("Pod", "mine-load"), lab.get("LoadTest", "mine")])
 
 
-async def test_a_secret_that_is_replaced_after_the_check_does_not_reach_the_pod(lab: Lab, until: Any) -> None:
+async def test_a_secret_that_is_replaced_after_the_check_does_not_reach_the_pod(lab: Lab) -> None:
     make_secret(lab, "api", {"TOKEN": b"for loads"})
     lab.apply("LoadTest", "mine", spec({"name": "api"}))
     await until(lambda: lab.get("Pod", "mine-load"))
@@ -92,7 +91,7 @@ async def test_a_secret_that_is_replaced_after_the_check_does_not_reach_the_pod(
     assert variables_of(lab)["TOKEN"] == "for loads"
 
 
-async def test_a_load_waits_until_its_secret_opts_in(lab: Lab, until: Any) -> None:
+async def test_a_load_waits_until_its_secret_opts_in(lab: Lab) -> None:
     make_secret(lab, "api", {"TOKEN": b"marker"}, labels={})
     lab.apply("LoadTest", "mine", spec({"name": "api"}))
     await until(lambda: lab.condition("LoadTest", "mine", "Ready").get("reason") == "SecretNotEnabled")

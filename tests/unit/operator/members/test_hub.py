@@ -13,6 +13,8 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.members import MembersHub, follower
 
+from tests.support.polling import until
+
 pytestmark = pytest.mark.usefixtures("short_waits")
 
 DEMO = Key("RaftCluster", "ns", "demo")
@@ -35,7 +37,7 @@ def ids(events: list[MemberEvent], member: str) -> list[tuple[str, int]]:
 
 
 async def test_every_member_is_seen_and_one_without_an_address_is_not_reachable(
-    hub: MembersHub, members: list[Any], until: Any
+    hub: MembersHub, members: list[Any]
 ) -> None:
     follow(hub, members[:2])
     await until(lambda: sum(view.reachable for view in hub.statuses(DEMO).values()) == 2)
@@ -47,7 +49,7 @@ async def test_every_member_is_seen_and_one_without_an_address_is_not_reachable(
 
 
 async def test_events_after_a_broken_stream_come_once_and_none_is_missing(
-    hub: MembersHub, members: list[Any], until: Any
+    hub: MembersHub, members: list[Any]
 ) -> None:
     seen: list[MemberEvent] = []
     hub.subscribe(DEMO, seen.append)
@@ -66,7 +68,7 @@ async def test_events_after_a_broken_stream_come_once_and_none_is_missing(
 
 
 async def test_a_restarted_member_is_accepted_from_its_first_event(
-    hub: MembersHub, members: list[Any], until: Any
+    hub: MembersHub, members: list[Any]
 ) -> None:
     seen: list[MemberEvent] = []
     hub.subscribe(DEMO, seen.append)
@@ -84,7 +86,7 @@ async def test_a_restarted_member_is_accepted_from_its_first_event(
 
 
 async def test_the_events_of_a_member_that_comes_up_do_not_wait_for_the_back_off(
-    hub: MembersHub, members: list[Any], until: Any, monkeypatch: pytest.MonkeyPatch
+    hub: MembersHub, members: list[Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("faultlab_operator.members.follower.RECONNECT_S", (3600.0,))
     seen: list[MemberEvent] = []
@@ -97,7 +99,7 @@ async def test_the_events_of_a_member_that_comes_up_do_not_wait_for_the_back_off
     await until(lambda: ("demo-1-2", 1) in ids(seen, "demo-1"))
 
 
-async def test_events_that_never_came_are_counted(hub: MembersHub, members: list[Any], until: Any) -> None:
+async def test_events_that_never_came_are_counted(hub: MembersHub, members: list[Any]) -> None:
     members[2].events = [members[2].emit("RoleChanged") for _ in range(4)][3:]
     seen: list[MemberEvent] = []
     hub.subscribe(DEMO, seen.append)
@@ -107,9 +109,7 @@ async def test_events_that_never_came_are_counted(hub: MembersHub, members: list
     assert hub.lost_events(DEMO) == 4
 
 
-async def test_who_subscribes_late_hears_what_was_before(
-    hub: MembersHub, members: list[Any], until: Any
-) -> None:
+async def test_who_subscribes_late_hears_what_was_before(hub: MembersHub, members: list[Any]) -> None:
     early: list[MemberEvent] = []
     hub.subscribe(DEMO, early.append)
     follow(hub, members)
@@ -124,7 +124,7 @@ async def test_who_subscribes_late_hears_what_was_before(
 
 
 async def test_a_subscriber_that_fails_does_not_keep_events_from_others(
-    hub: MembersHub, members: list[Any], until: Any
+    hub: MembersHub, members: list[Any]
 ) -> None:
     def fails(_event: MemberEvent) -> None:
         raise RuntimeError("mine")
@@ -137,7 +137,7 @@ async def test_a_subscriber_that_fails_does_not_keep_events_from_others(
 
 
 async def test_a_change_of_leader_is_reported_at_once(
-    hub: MembersHub, members: list[Any], until: Any, monkeypatch: pytest.MonkeyPatch
+    hub: MembersHub, members: list[Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # So that only the event can bring the news, not the next poll.
     monkeypatch.setattr("faultlab_operator.members.follower.SLOW_S", 3600.0)
@@ -158,7 +158,7 @@ async def test_a_change_of_leader_is_reported_at_once(
 
 
 async def test_a_settled_cluster_is_polled_seldom_and_often_in_a_hurry(
-    hub: MembersHub, members: list[Any], until: Any, monkeypatch: pytest.MonkeyPatch
+    hub: MembersHub, members: list[Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Looks at the pauses that a follower asks for, which do not depend on the machine's speed."""
     pauses_s: list[float] = []
@@ -187,9 +187,7 @@ async def test_a_settled_cluster_is_polled_seldom_and_often_in_a_hurry(
     assert follower.SLOW_S > 5 * follower.FAST_S
 
 
-async def test_a_cluster_that_is_forgotten_is_left_alone(
-    hub: MembersHub, members: list[Any], until: Any
-) -> None:
+async def test_a_cluster_that_is_forgotten_is_left_alone(hub: MembersHub, members: list[Any]) -> None:
     follow(hub, members)
     await until(lambda: all(view.reachable for view in hub.statuses(DEMO).values()))
     hub.forget(DEMO)
@@ -198,7 +196,7 @@ async def test_a_cluster_that_is_forgotten_is_left_alone(
 
 
 async def test_events_under_way_when_a_cluster_is_forgotten_do_not_reach_its_successor(
-    hub: MembersHub, members: list[Any], until: Any
+    hub: MembersHub, members: list[Any]
 ) -> None:
     for _ in range(5):
         members[0].emit("RoleChanged")
@@ -218,7 +216,7 @@ async def test_events_under_way_when_a_cluster_is_forgotten_do_not_reach_its_suc
 
 
 async def test_a_member_that_moved_is_followed_to_its_new_address(
-    hub: MembersHub, members: list[Any], until: Any
+    hub: MembersHub, members: list[Any]
 ) -> None:
     hub.follow(DEMO, ("demo-0",), {"demo-0": "127.77.0.99"})
     await until(lambda: hub.addresses(DEMO) == {"demo-0": "127.77.0.99"})
@@ -227,7 +225,7 @@ async def test_a_member_that_moved_is_followed_to_its_new_address(
     await until(lambda: hub.statuses(DEMO)["demo-0"].reachable)
 
 
-async def test_a_refresh_is_what_members_say_now(hub: MembersHub, members: list[Any], until: Any) -> None:
+async def test_a_refresh_is_what_members_say_now(hub: MembersHub, members: list[Any]) -> None:
     follow(hub, members)
     await until(lambda: all(view.reachable for view in hub.statuses(DEMO).values()))
     members[0].term = 9
@@ -239,9 +237,7 @@ async def test_a_refresh_is_what_members_say_now(hub: MembersHub, members: list[
     assert views["demo-2"].reachable
 
 
-async def test_two_kinds_of_system_of_one_name_are_two(
-    hub: MembersHub, members: list[Any], until: Any
-) -> None:
+async def test_two_kinds_of_system_of_one_name_are_two(hub: MembersHub, members: list[Any]) -> None:
     other = Key("AnotherKind", DEMO.namespace, DEMO.name)
     seen: list[MemberEvent] = []
     changed: list[Key] = []
@@ -257,7 +253,7 @@ async def test_two_kinds_of_system_of_one_name_are_two(
 
 
 async def test_no_event_is_later_than_its_arrival_whatever_a_members_clock_says(
-    hub: MembersHub, members: list[Any], until: Any
+    hub: MembersHub, members: list[Any]
 ) -> None:
     seen: list[MemberEvent] = []
     hub.subscribe(DEMO, seen.append)

@@ -15,6 +15,8 @@ from faultlab_operator.core import Key
 from faultlab_operator.members import MembersHub
 from faultlab_operator.members.changes import Changes, present
 
+from tests.support.polling import until
+
 STORE = Key("ExistingSystem", "ns", "store")
 NAMES = ("store-0", "store-1", "store-2")
 BEGUN = datetime(2026, 1, 1, tzinfo=UTC)
@@ -53,7 +55,7 @@ async def hub(http: aiohttp.ClientSession) -> AsyncIterator[MembersHub]:
 
 @pytest.mark.slow
 async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_servers_own_words(
-    hub: MembersHub, until: Any
+    hub: MembersHub,
 ) -> None:
     store, seen = FakeStore(), list[MemberEvent]()
     hub.subscribe(STORE, seen.append)
@@ -90,7 +92,7 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
 
 
 @pytest.mark.slow
-async def test_a_polled_member_is_polled_slowly_unless_hurried(hub: MembersHub, until: Any) -> None:
+async def test_a_polled_member_is_polled_slowly_unless_hurried(hub: MembersHub) -> None:
     store = FakeStore(primary="elsewhere")
     hub.follow(STORE, NAMES[:1], {NAMES[0]: "10.0.0.0"}, fetch_status=store.fetch_status)
     await until(lambda: hub.statuses(STORE)[NAMES[0]].reachable)
@@ -100,9 +102,7 @@ async def test_a_polled_member_is_polled_slowly_unless_hurried(hub: MembersHub, 
         await until(lambda: store.asked >= 4, within_s=1.0)
 
 
-async def test_a_reconcile_that_fails_in_an_unforeseen_way_is_tried_again(
-    hub: MembersHub, until: Any
-) -> None:
+async def test_a_reconcile_that_fails_in_an_unforeseen_way_is_tried_again(hub: MembersHub) -> None:
     store, failures = FakeStore(), iter([KeyError("role"), KeyError("role")])
 
     async def fetch_status(name: str, address: str) -> MemberStatus:

@@ -16,7 +16,7 @@ from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.world import ApplyLoad
 
 from tests.support.fake_clocks import ManualClock
-from tests.unit.operator.faults.driving import until
+from tests.support.polling import until
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab
 from tests.unit.operator.faults.relay_lab import PAYMENTS, SPEC, relay_lab, run_shop
 from tests.unit.operator.scenario.simulated_world import SimulatedWorld

@@ -15,7 +15,7 @@ from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.world import ApplyLoad
 
 from tests.support.fake_clocks import ManualClock
-from tests.unit.operator.faults.driving import until
+from tests.support.polling import until
 from tests.unit.operator.faults.fakes import NAMESPACE, make_lab
 from tests.unit.operator.scenario.simulated_world import SimulatedWorld, spec
 

@@ -8,7 +8,7 @@ import pytest
 
 from faultlab.contract.spreadsheets import without_formulas
 
-from tests.unit.workloads.load.program import fetch, running, wait_until
+from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config
 
@@ -52,6 +52,6 @@ def test_every_table_on_the_page_of_a_load_is_escaped(tmp_path: Path, unused_tcp
         serving() as service,
         running(_config(tmp_path, service.server_port, code), unused_tcp_port) as base,
     ):
-        wait_until(base, lambda status: status["fail"] >= 8)
+        wait_for_status(base, lambda status: status["fail"] >= 8)
         for path in ("stats/requests/csv", "stats/failures/csv", "exceptions/csv"):
             assert _rows(fetch(f"{base}/{path}"))[1][1] == "'=1+1", path

@@ -4,7 +4,6 @@ import json
 import os
 import subprocess
 import sys
-import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -12,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.fork_server import ForkServer, Process
+from tests.support.polling import wait_until
 
 MAIN = "from faultlab.load.main import main; main()"
 COMMAND = [sys.executable, "-c", MAIN]
@@ -48,16 +48,6 @@ def fetch(url: str, method: str = "GET", data: bytes | None = None) -> bytes:
         return bytes(answer.read())
 
 
-def wait_until(base: str, holds: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
+def wait_for_status(base: str, holds: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
     """Returns the first status of the load for which the condition holds."""
-    deadline = time.monotonic() + TIMEOUT_S
-    status: dict[str, Any] = {}
-    while time.monotonic() < deadline:
-        try:
-            status = json.loads(fetch(f"{base}/faultlab/status"))
-            if holds(status):
-                return status
-        except OSError:
-            pass
-        time.sleep(0.05)
-    raise AssertionError(f"not in time: {status}")
+    return wait_until(lambda: json.loads(fetch(f"{base}/faultlab/status")), holds=holds, ignoring=OSError)

@@ -23,7 +23,7 @@ from faultlab.history.reading import read_events
 
 from tests.support.concurrently import concurrently
 from tests.unit.workloads.load.fake_member import Answer, FakeMember, serving, store
-from tests.unit.workloads.load.program import COMMAND, LOAD, TIMEOUT_S, fetch, running, wait_until
+from tests.unit.workloads.load.program import COMMAND, LOAD, TIMEOUT_S, fetch, running, wait_for_status
 
 pytestmark = pytest.mark.slow
 
@@ -57,7 +57,7 @@ def _slow_store() -> Answer:
 
 
 def _wait_for(base: str, phase: str, at_least: int = 0) -> dict[str, Any]:
-    return wait_until(base, lambda status: status["phase"] == phase and status["ok"] >= at_least)
+    return wait_for_status(base, lambda status: status["phase"] == phase and status["ok"] >= at_least)
 
 
 @pytest.mark.parametrize("workers", [1, 2])
@@ -71,7 +71,7 @@ def test_a_run_offers_its_rate_to_every_member_and_leaves_a_complete_history(
         with running(config, unused_tcp_port) as base:
             _wait_for(base, "running", at_least=400)
             # A stall empties the window for a while, and catching up then overfills it.
-            wait_until(base, lambda status: 200 < status["window"]["operationsPerSecond"] < 400)
+            wait_for_status(base, lambda status: 200 < status["window"]["operationsPerSecond"] < 400)
             assert b"Locust" in fetch(base)
             _look_at_the_tab(base)
             fetch(f"{base}/faultlab/finish", "POST")
@@ -118,14 +118,14 @@ def test_a_load_moves_to_a_members_new_address_only_with_the_token(
                     relocate(*request)
             relocate("127.0.0.2")
             old.answer = lambda _: None
-            wait_until(base, lambda _: len(new.commands) > 100)
+            wait_for_status(base, lambda _: len(new.commands) > 100)
             relocate(None)
             new.answer = lambda _: None
-            wait_until(base, lambda _: b"is gone, and no other" in fetch(f"{base}/faultlab/history"))
+            wait_for_status(base, lambda _: b"is gone, and no other" in fetch(f"{base}/faultlab/history"))
             old.answer, before = answer, len(old.commands)
             relocate("127.0.0.1", pod="successor")
-            wait_until(base, lambda _: len(old.commands) > before + 20)
-            wait_until(base, lambda _: b'"member":"successor"' in fetch(f"{base}/faultlab/history"))
+            wait_for_status(base, lambda _: len(old.commands) > before + 20)
+            wait_for_status(base, lambda _: b'"member":"successor"' in fetch(f"{base}/faultlab/history"))
 
 
 def _counted_by_locust(base: str, more_than: int) -> dict[str, Any]:
@@ -170,20 +170,20 @@ def test_whoever_changes_the_load_is_written_down_with_the_moment(
             os.kill(load, signal.SIGSTOP)
             time.sleep(1.5)
             os.kill(load, signal.SIGCONT)
-            wait_until(base, lambda status: any(each["what"] == "heldUp" for each in status["changes"]))
+            wait_for_status(base, lambda status: any(each["what"] == "heldUp" for each in status["changes"]))
             fetch(f"{base}/swarm", "POST", b"user_count=2&spawn_rate=100")
-            wait_until(base, lambda status: status["users"] == 2)
+            wait_for_status(base, lambda status: status["users"] == 2)
             fetch(f"{base}/stats/reset", "POST")
             fetch(f"{base}/stop", "POST")
-            assert wait_until(base, lambda status: status["users"] == 0)["phase"] == "stopped"
+            assert wait_for_status(base, lambda status: status["users"] == 0)["phase"] == "stopped"
             for wrong in (b"{", b'{"users": 0}', b'{"atMost": -1}', b'{"arrival": {"mode": "constantRate"}}'):
                 with pytest.raises(urllib.error.HTTPError, match="400"):
                     fetch(f"{base}/faultlab/offer", "POST", wrong)
             faster = {"users": 3, "arrival": {"mode": "constantRate", "operationsPerSecond": 400}}
             fetch(f"{base}/faultlab/offer", "POST", json.dumps(faster).encode())
-            wait_until(base, lambda status: status["users"] == 3 and status["phase"] == "running")
+            wait_for_status(base, lambda status: status["users"] == 3 and status["phase"] == "running")
             fetch(f"{base}/faultlab/offer", "POST", b'{"atMost": 100}')
-            status = wait_until(base, lambda status: 80 < status["window"]["operationsPerSecond"] < 120)
+            status = wait_for_status(base, lambda status: 80 < status["window"]["operationsPerSecond"] < 120)
             assert (status["usersWanted"], status["offeredPerSecond"]) == (3, 100)
             fetch(f"{base}/faultlab/finish", "POST")
             changes = _wait_for(base, "finished")["changes"]
@@ -210,7 +210,7 @@ def test_a_load_follows_its_shape_and_ends_by_itself(
 
     def check_load(workers: int) -> None:
         base = bases[workers]
-        wait_until(base, lambda status: status["offeredPerSecond"] == 200 and status["times"] == 4)
+        wait_for_status(base, lambda status: status["offeredPerSecond"] == 200 and status["times"] == 4)
         status = _wait_for(base, "finished")
         with pytest.raises(urllib.error.HTTPError, match="409"):
             fetch(f"{base}/faultlab/offer", "POST", b'{"users": 9}')
@@ -238,8 +238,8 @@ def test_users_follow_a_shape_that_waits_for_the_lab(tmp_path: Path, unused_tcp_
         with running(config, unused_tcp_port) as base:
             assert _wait_for(base, "running", at_least=50)["times"] == 1
             fetch(f"{base}/faultlab/offer", "POST", b'{"begin": true}')
-            wait_until(base, lambda status: status["users"] == 3)
-            wait_until(base, lambda status: status["users"] == 12)
+            wait_for_status(base, lambda status: status["users"] == 3)
+            wait_for_status(base, lambda status: status["users"] == 12)
             # Faults may stand: it stops, and the lab has it finished when they do not any more.
             assert _wait_for(base, "finishing")["ended"] == "after 7 s"
             time.sleep(0.5)

@@ -8,7 +8,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 from html.parser import HTMLParser
 from pathlib import Path
 
@@ -26,6 +25,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 
 from tests.support import ROOT
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -83,11 +83,14 @@ def checks(folder="out"):
     return {each["name"]: each for each in json.loads(Path(folder, "verdict.json").read_text())["checks"]}
 
 
-def until(condition, step=lambda: time.sleep(0.02)):
-    deadline = time.monotonic() + TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < deadline
-        step()
+def advance_until(host, condition):
+    """Runs the host's simulated time while the test waits for a real process."""
+
+    def advance():
+        host.advance(host.loop.now + SECOND // 50)
+        return condition()
+
+    wait_until(lambda: condition() or advance())
 
 
 def test_a_pass_exits_with_0_and_leaves_its_files_in_a_new_folder():
@@ -243,10 +246,7 @@ def test_log_lines_are_passed_on_whole_however_they_were_written():
         for count in range(1, len(pieces) + 1):
             if count > 1:
                 host.write("n0", b"\n")
-            until(
-                lambda count=count: len(list(host.logs["n0"].chunks())) == count,
-                lambda: host.advance(host.loop.now + SECOND // 50),
-            )
+            advance_until(host, lambda count=count: len(list(host.logs["n0"].chunks())) == count)
         assert got == ["got café", "next"]
     assert got == ["got café", "next", "unfinished"]
 
@@ -302,7 +302,7 @@ def test_a_reply_without_its_newline_is_named_as_that(monkeypatch):
 
     def until_it_has_printed(host, node):
         start(host, node)
-        until(lambda: host.unfinished_line(node), lambda: host.advance(host.loop.now + SECOND // 50))
+        advance_until(host, lambda: host.unfinished_line(node))
 
     monkeypatch.setattr(Processes, "start", until_it_has_printed)
     monkeypatch.setattr(run, "INIT_NS", SECOND // 10)
@@ -317,7 +317,7 @@ def test_lines_longer_than_a_pipe_arrive_whole_and_unread_input_is_bounded(monke
         host.on_line = lambda _node, line: got.append(line)
         host.start("n0")
         host.write("n0", b"\n".join([*lines, b""]))
-        until(lambda: len(got) == 2, lambda: host.advance(host.loop.now + SECOND // 50))
+        advance_until(host, lambda: len(got) == 2)
         assert got == lines
         host.pause("n0")
         host.write("n0", b"x" * (8 << 20))
@@ -365,13 +365,13 @@ def test_a_pause_stops_a_nodes_children_too_and_a_kill_ends_them():
     with Processes(["sh", "-c", "sleep 600 & echo $$ $!; wait"], ["n0"]) as host:
         host.on_line = lambda _node, line: got.extend(psutil.Process(int(pid)) for pid in line.split())
         host.start("n0")
-        until(lambda: got, lambda: host.advance(host.loop.now + SECOND // 50))
+        advance_until(host, lambda: got)
         host.pause("n0")
-        until(lambda: all(each.status() == psutil.STATUS_STOPPED for each in got))
+        wait_until(lambda: all(each.status() == psutil.STATUS_STOPPED for each in got))
         host.resume("n0")
-        until(lambda: all(each.status() != psutil.STATUS_STOPPED for each in got))
+        wait_until(lambda: all(each.status() != psutil.STATUS_STOPPED for each in got))
         host.kill("n0")
-        until(lambda: not any(map(is_running, got)))
+        wait_until(lambda: not any(map(is_running, got)))
 
 
 FAMILY = """
@@ -401,17 +401,17 @@ def test_nodes_and_their_children_end_with_the_command(ending, code, tmp_path):
         [sys.executable, "-c", PATIENT_COMMAND, "test", *ECHO, "--rate=0", *node, tmp_path]
     )
     try:
-        until(Path("family").exists)
+        wait_until(Path("family").exists)
         folder, *pids = json.loads(Path("family").read_text())
         family = [psutil.Process(pid) for pid in pids]
         if ending:
             family[0].suspend()
-            until(lambda: family[0].status() == psutil.STATUS_STOPPED)
+            wait_until(lambda: family[0].status() == psutil.STATUS_STOPPED)
             command.send_signal(ending)
         else:
             Path("go-on").touch()
         assert command.wait(TIMEOUT_S) == code
-        until(lambda: not any(map(is_running, family)) and not Path(folder).exists())
+        wait_until(lambda: not any(map(is_running, family)) and not Path(folder).exists())
     finally:
         command.kill()
         for process in filter(is_running, family):

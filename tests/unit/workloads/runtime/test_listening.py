@@ -19,7 +19,8 @@ from faultlab.runtime.peers.transport import PeerTransport
 from faultlab.runtime.resp.server import RespServer
 from faultlab.systems.raft.kv.commands import COMMANDS
 
-from tests.unit.workloads.runtime.peers.helpers import TIMES, Members, free_port, until
+from tests.support.polling import until
+from tests.unit.workloads.runtime.peers.helpers import TIMES, Members, free_port
 
 
 class Nobody:

@@ -18,7 +18,8 @@ from faultlab_operator.errors import LeadershipLost, Refused
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.http.server import start
 
-from tests.unit.operator.http.pages_lab import Lab, make_lab, until
+from tests.support.polling import until
+from tests.unit.operator.http.pages_lab import Lab, make_lab
 
 KEY = "the agents' key, long enough"
 PATH = "/v1/lab/deeds"

@@ -10,9 +10,9 @@ from collections.abc import AsyncIterator
 import pytest
 import pytest_asyncio
 
+from tests.support.polling import until
 from tests.unit.operator.http.browser import CHROMIUM, Browser
 from tests.unit.operator.http.example_lab import PAGE, PREFIX, ExampleLab, serving_example
-from tests.unit.operator.http.pages_lab import until
 
 pytestmark = pytest.mark.slow
 

@@ -23,7 +23,8 @@ from faultlab_operator.http.server import SHUTDOWN_S, start
 from faultlab_operator.runs.record import VERDICT_FILE
 from faultlab_operator.scenario.retention import ending
 
-from tests.unit.operator.http.pages_lab import NOW, until
+from tests.support.polling import until
+from tests.unit.operator.http.pages_lab import NOW
 from tests.unit.operator.http.pages_lab import Lab as Room
 
 WITHIN_S = 20.0

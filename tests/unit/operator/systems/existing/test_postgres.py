@@ -21,6 +21,7 @@ from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 from faultlab_operator.systems.existing.selection import ExternalPod, check_selector
 from faultlab_operator.systems.existing.server_status import Login
 
+from tests.support.polling import until
 from tests.support.programs import executable
 from tests.unit.operator.systems.existing.stores import NOT_ROOT, POSTGRES, Stores, free_port, stores_in
 
@@ -70,9 +71,7 @@ async def start(stores: Stores, folder: Path, port: int) -> str:
 
 
 @pytest.mark.slow
-async def test_a_primary_and_its_replica(
-    stores: Stores, http: aiohttp.ClientSession, tmp_path: Path, until: Any
-) -> None:
+async def test_a_primary_and_its_replica(stores: Stores, http: aiohttp.ClientSession, tmp_path: Path) -> None:
     """One test, because starting the servers takes longer than all of it."""
     port = free_port()
     ca = await start(stores, tmp_path, port)

@@ -14,6 +14,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.existing.resp import ask
 
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
 from tests.unit.operator.systems.existing.stores import Stores, free_port, stores_in
 
@@ -72,7 +73,7 @@ def apply(lab: Lab, **spec: Any) -> None:
 
 
 async def test_pods_of_others_are_taken_in_as_they_are_and_released(
-    lab: Lab, port: int, stores: Stores, until: Any
+    lab: Lab, port: int, stores: Stores
 ) -> None:
     for index, address in enumerate(ADDRESSES[:2]):
         make_pod(lab, f"redis-{index}", address)
@@ -114,7 +115,7 @@ async def test_pods_of_others_are_taken_in_as_they_are_and_released(
 
 
 async def test_a_load_speaks_as_the_store_does_and_logs_in_as_the_system_says(
-    lab: Lab, stores: Stores, until: Any
+    lab: Lab, stores: Stores
 ) -> None:
     port = free_port()
     await stores.redis(ADDRESSES[0], port, "--requirepass", "default")
@@ -139,7 +140,7 @@ async def test_a_load_speaks_as_the_store_does_and_logs_in_as_the_system_says(
 
 
 async def test_what_is_wrong_is_reported_with_what_to_write_and_passes_once_it_is_put_right(
-    lab: Lab, port: int, until: Any
+    lab: Lab, port: int
 ) -> None:
     async def refused(reason: str, advice: str) -> None:
         await until(

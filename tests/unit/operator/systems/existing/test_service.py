@@ -8,6 +8,7 @@ import pytest
 from faultlab_operator.core import Key
 from faultlab_operator.systems import SYSTEMS
 
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
 
 KEY = Key("ExistingSystem", NAMESPACE, "shop")
@@ -51,9 +52,7 @@ def ready(lab: Lab) -> dict[str, Any]:
     return lab.condition("ExistingSystem", "shop", "Ready")
 
 
-async def test_pods_of_several_deployments_are_members_and_are_followed_when_replaced(
-    lab: Lab, until: Any
-) -> None:
+async def test_pods_of_several_deployments_are_members_and_are_followed_when_replaced(lab: Lab) -> None:
     make_service(lab)
     make_pod(lab, "web", "aaaaa")
     make_pod(lab, "database", "bbbbb")
@@ -78,7 +77,7 @@ async def test_pods_of_several_deployments_are_members_and_are_followed_when_rep
 
 
 @pytest.mark.slow
-async def test_what_is_wrong_with_the_service_is_reported(lab: Lab, until: Any) -> None:
+async def test_what_is_wrong_with_the_service_is_reported(lab: Lab) -> None:
     make_pod(lab, "web", "aaaaa")
     make_service(lab)
     make_service(lab, "empty", selector={"tier": "wbe"})
@@ -102,7 +101,7 @@ async def test_what_is_wrong_with_the_service_is_reported(lab: Lab, until: Any) 
 
 @pytest.mark.parametrize(("affinity", "sticky"), [("ClientIP", ["web-5d9c-aaaaa"]), ("None", [])])
 async def test_the_members_behind_session_affinity_are_known(
-    lab: Lab, until: Any, affinity: str, sticky: list[str]
+    lab: Lab, affinity: str, sticky: list[str]
 ) -> None:
     make_service(lab, sessionAffinity=affinity)
     make_pod(lab, "web", "aaaaa")

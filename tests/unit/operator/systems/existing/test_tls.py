@@ -20,6 +20,7 @@ from faultlab_operator.systems.existing.problem import Unsuitable
 from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 from faultlab_operator.systems.existing.selection import ExternalPod
 
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, running_lab
 from tests.unit.operator.systems.existing.stores import Stores, free_port, stores_in
 from tests.unit.operator.systems.existing.test_reconcile import apply, make_pod, read_condition
@@ -126,7 +127,7 @@ async def test_a_server_without_tls_or_that_wants_a_client_certificate_is_named(
 
 
 async def test_the_ca_comes_from_a_secret_and_reaches_the_load(
-    members: list[Any], stores: Stores, certificates: Certificates, until: Any
+    members: list[Any], stores: Stores, certificates: Certificates
 ) -> None:
     port = await serve(stores, "redis")
     keys = {"ca.crt": certificates.ca, "both": certificates.ca + certificates.key, "text": b"hello"}

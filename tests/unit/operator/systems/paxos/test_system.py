@@ -14,6 +14,7 @@ from faultlab_embedded.store.errors import Invalid
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import SystemRun
 
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 
 pytestmark = pytest.mark.usefixtures("short_waits")
@@ -25,9 +26,7 @@ async def lab(members: list[Any]) -> AsyncIterator[Lab]:
         yield made
 
 
-async def test_a_group_becomes_ready_with_a_pod_for_each_member_that_its_program_accepts(
-    lab: Lab, until: Any
-) -> None:
+async def test_a_group_becomes_ready_with_a_pod_for_each_member_that_its_program_accepts(lab: Lab) -> None:
     lab.apply("PaxosGroup", "demo", {"acceptors": 3})
     await until(lambda: lab.condition("PaxosGroup", "demo", "Ready").get("status") == "True")
     group = lab.get("PaxosGroup", "demo")
@@ -57,7 +56,7 @@ async def test_who_agreed_on_something_cannot_be_changed(lab: Lab) -> None:
         lab.apply("PaxosGroup", "demo", {"acceptors": 5})
 
 
-async def test_a_group_waits_for_what_an_earlier_one_has_left(lab: Lab, until: Any) -> None:
+async def test_a_group_waits_for_what_an_earlier_one_has_left(lab: Lab) -> None:
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     labels = {"app.kubernetes.io/name": "paxos", "app.kubernetes.io/instance": "demo"}
     owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "demo-acceptor", "uid": "earlier"}

@@ -10,6 +10,7 @@ from faultlab_operator.api import RaftCluster
 from faultlab_operator.core import Key
 from faultlab_operator.systems.raft.children import raft_selector
 
+from tests.support.polling import until
 from tests.unit.operator.lab import NAMESPACE, Lab, running_lab
 
 pytestmark = pytest.mark.usefixtures("short_waits")
@@ -33,14 +34,14 @@ def elect(members: list[Any], leader: int, term: int) -> None:
     members[leader].emit("LeaderElected")
 
 
-async def ready(lab: Lab, until: Any) -> None:
+async def ready(lab: Lab) -> None:
     await until(lambda: lab.condition("RaftCluster", "demo", "Ready").get("status") == "True")
 
 
-async def test_a_cluster_becomes_ready_and_says_who_leads(lab: Lab, members: list[Any], until: Any) -> None:
+async def test_a_cluster_becomes_ready_and_says_who_leads(lab: Lab, members: list[Any]) -> None:
     elect(members, 1, 4)
     lab.apply("RaftCluster", "demo", {"replicas": 3})
-    await ready(lab, until)
+    await ready(lab)
     cluster = lab.get("RaftCluster", "demo")
     assert cluster is not None
     status = cluster["status"]
@@ -51,12 +52,10 @@ async def test_a_cluster_becomes_ready_and_says_who_leads(lab: Lab, members: lis
     assert lab.condition("RaftCluster", "demo", "Progressing")["reason"] == "Complete"
 
 
-async def test_the_operator_leaves_no_finalizer_and_no_annotation(
-    lab: Lab, members: list[Any], until: Any
-) -> None:
+async def test_the_operator_leaves_no_finalizer_and_no_annotation(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})
-    await ready(lab, until)
+    await ready(lab)
     for kind in ("RaftCluster", "StatefulSet", "Service", "PodDisruptionBudget"):
         found = lab.get(kind, "demo")
         assert found is not None, kind
@@ -65,10 +64,10 @@ async def test_the_operator_leaves_no_finalizer_and_no_annotation(
     assert lab.get("ConfigMap", "demo-config") is not None
 
 
-async def test_a_settled_cluster_is_not_written_to(lab: Lab, members: list[Any], until: Any) -> None:
+async def test_a_settled_cluster_is_not_written_to(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})
-    await ready(lab, until)
+    await ready(lab)
     await until(lambda: lab.condition("RaftCluster", "demo", "Progressing").get("reason") == "Complete")
     before = lab.get("RaftCluster", "demo")
     polls = members[0].polls
@@ -78,12 +77,10 @@ async def test_a_settled_cluster_is_not_written_to(lab: Lab, members: list[Any],
     assert lab.get("RaftCluster", "demo") == before
 
 
-async def test_a_new_leader_is_in_the_status_and_in_an_event(
-    lab: Lab, members: list[Any], until: Any
-) -> None:
+async def test_a_new_leader_is_in_the_status_and_in_an_event(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})
-    await ready(lab, until)
+    await ready(lab)
     members[1].emit("LeaderLost", detail="no heartbeat")
     members[2].emit("LeaderLost", detail="no heartbeat")
     elect(members, 2, 2)
@@ -94,16 +91,16 @@ async def test_a_new_leader_is_in_the_status_and_in_an_event(
     assert "term 1" in lost[0]
 
 
-async def test_a_leader_that_hands_over_is_in_an_event(lab: Lab, members: list[Any], until: Any) -> None:
+async def test_a_leader_that_hands_over_is_in_an_event(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})
-    await ready(lab, until)
+    await ready(lab)
     members[0].emit("LeadershipTransfer", leader="demo-1", detail="begun")
     await until(lambda: ("LeadershipTransfer", "demo-0 hands over to demo-1 (begun)") in lab.events("demo"))
 
 
 async def test_elections_before_the_operator_started_are_not_reported_again(
-    lab: Lab, members: list[Any], until: Any
+    lab: Lab, members: list[Any]
 ) -> None:
     elect(members, 0, 7)
     members[0].emit("LeaderElected", term=3, wall_time="2020-01-01T00:00:00.000000Z")
@@ -112,10 +109,10 @@ async def test_elections_before_the_operator_started_are_not_reported_again(
     assert ("LeaderElected", "demo-0 leads term 3") not in lab.events("demo")
 
 
-async def test_members_that_are_cut_off_are_named(lab: Lab, members: list[Any], until: Any) -> None:
+async def test_members_that_are_cut_off_are_named(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})
-    await ready(lab, until)
+    await ready(lab)
     members[2].ready, members[2].leader = False, None
     members[2].emit("LeaderLost")
     await until(lambda: lab.condition("RaftCluster", "demo", "Ready").get("status") == "False")
@@ -123,9 +120,7 @@ async def test_members_that_are_cut_off_are_named(lab: Lab, members: list[Any], 
     assert lab.condition("RaftCluster", "demo", "Available")["status"] == "True"
 
 
-async def test_a_spec_that_only_the_operator_can_refuse_is_refused(
-    lab: Lab, members: list[Any], until: Any
-) -> None:
+async def test_a_spec_that_only_the_operator_can_refuse_is_refused(lab: Lab, members: list[Any]) -> None:
     resources = {"requests": {"memory": "1Gi"}, "limits": {"memory": "512Mi"}}
     lab.apply("RaftCluster", "demo", {"resources": resources})
     await until(lambda: lab.condition("RaftCluster", "demo", "Ready"))
@@ -135,10 +130,10 @@ async def test_a_spec_that_only_the_operator_can_refuse_is_refused(
     assert lab.get("StatefulSet", "demo") is None
     lab.apply("RaftCluster", "demo", {"resources": {"limits": {"memory": "2Gi"}}})
     elect(members, 0, 1)
-    await ready(lab, until)
+    await ready(lab)
 
 
-async def test_a_foreign_statefulset_of_the_same_name_is_left_alone(lab: Lab, until: Any) -> None:
+async def test_a_foreign_statefulset_of_the_same_name_is_left_alone(lab: Lab) -> None:
     lab.registry.create(
         "statefulsets.apps",
         {
@@ -166,11 +161,11 @@ async def test_a_foreign_statefulset_of_the_same_name_is_left_alone(lab: Lab, un
 
 @pytest.mark.slow
 async def test_a_changed_setting_is_rolled_out_one_member_at_a_time_and_the_leader_last(
-    lab: Lab, members: list[Any], until: Any
+    lab: Lab, members: list[Any]
 ) -> None:
     elect(members, 1, 1)
     lab.apply("RaftCluster", "demo", {"electionTimeout": "500ms"})
-    await ready(lab, until)
+    await ready(lab)
     lab.apply("RaftCluster", "demo", {"electionTimeout": "1s"})
     await until(lambda: len(lab.deleted_pods) >= 3, within_s=15)
     await until(lambda: lab.condition("RaftCluster", "demo", "Progressing").get("reason") == "Complete")
@@ -178,10 +173,10 @@ async def test_a_changed_setting_is_rolled_out_one_member_at_a_time_and_the_lead
 
 
 @pytest.mark.slow
-async def test_a_rollout_waits_for_a_member_that_is_behind(lab: Lab, members: list[Any], until: Any) -> None:
+async def test_a_rollout_waits_for_a_member_that_is_behind(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {"electionTimeout": "500ms"})
-    await ready(lab, until)
+    await ready(lab)
     members[0].peers = {**members[0].peers, "demo-1": PeerProgress(0, 0, "probe")}
     lab.apply("RaftCluster", "demo", {"electionTimeout": "1s"})
     await until(lambda: lab.condition("RaftCluster", "demo", "Progressing").get("reason") == "RollingOut")
@@ -193,20 +188,20 @@ async def test_a_rollout_waits_for_a_member_that_is_behind(lab: Lab, members: li
     await until(lambda: lab.deleted_pods)
 
 
-async def test_a_deleted_cluster_is_no_longer_followed(lab: Lab, members: list[Any], until: Any) -> None:
+async def test_a_deleted_cluster_is_no_longer_followed(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})
-    await ready(lab, until)
+    await ready(lab)
     lab.registry.delete("raftclusters.faultlab.dev", NAMESPACE, "demo")
     await until(lambda: lab.services.members.statuses(Key("RaftCluster", NAMESPACE, "demo")) == {})
 
 
 async def test_a_successor_waits_for_what_an_earlier_cluster_leaves_and_inherits_none_of_it(
-    lab: Lab, members: list[Any], until: Any
+    lab: Lab, members: list[Any]
 ) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})
-    await ready(lab, until)
+    await ready(lab)
     lab.registry.delete("raftclusters.faultlab.dev", NAMESPACE, "demo")
     lab.apply("RaftCluster", "demo", {})  # in the same moment
     reason = lambda: lab.condition("RaftCluster", "demo", "Ready").get("reason")  # noqa: E731
@@ -215,7 +210,7 @@ async def test_a_successor_waits_for_what_an_earlier_cluster_leaves_and_inherits
     assert "leader" not in lab.get("RaftCluster", "demo")["status"]  # type: ignore[index]
 
 
-async def test_volumes_that_are_still_to_go_are_waited_for(lab: Lab, members: list[Any], until: Any) -> None:
+async def test_volumes_that_are_still_to_go_are_waited_for(lab: Lab, members: list[Any]) -> None:
     """Or the new members would begin with the data of the old ones."""
     elect(members, 0, 1)
     lab.make_claim("demo-0", raft_selector(RaftCluster.parse({"metadata": {"name": "demo"}})))
@@ -227,34 +222,32 @@ async def test_volumes_that_are_still_to_go_are_waited_for(lab: Lab, members: li
     await until(lambda: "volumes of an earlier RaftCluster demo" in message())
     assert lab.get("StatefulSet", "demo") is None
     lab.registry.delete("persistentvolumeclaims", NAMESPACE, "data-demo-0")
-    await ready(lab, until)
+    await ready(lab)
 
 
-async def test_a_child_that_somebody_deleted_comes_back(lab: Lab, members: list[Any], until: Any) -> None:
+async def test_a_child_that_somebody_deleted_comes_back(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})
-    await ready(lab, until)
+    await ready(lab)
     lab.registry.delete("statefulsets.apps", NAMESPACE, "demo")
     await until(lambda: lab.get("StatefulSet", "demo") is not None)
 
 
-async def test_a_stateful_set_that_somebody_scaled_is_put_right_at_once(
-    lab: Lab, members: list[Any], until: Any
-) -> None:
+async def test_a_stateful_set_that_somebody_scaled_is_put_right_at_once(lab: Lab, members: list[Any]) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {})
-    await ready(lab, until)
+    await ready(lab)
     lab.registry.patch("statefulsets.apps", NAMESPACE, "demo", {"spec": {"replicas": 1}})
     await until(lambda: (lab.get("StatefulSet", "demo") or {})["spec"]["replicas"] == 3, within_s=2)
 
 
 @pytest.mark.slow
 async def test_the_members_run_the_specs_image_and_another_one_is_rolled_out(
-    lab: Lab, members: list[Any], until: Any
+    lab: Lab, members: list[Any]
 ) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {"image": "faultlab/faultlab:one"})
-    await ready(lab, until)
+    await ready(lab)
     image = lambda: lab.get("StatefulSet", "demo")["spec"]["template"]["spec"]["containers"][0]["image"]  # type: ignore[index] # noqa: E731
     assert image() == "faultlab/faultlab:one"
     lab.apply("RaftCluster", "demo", {"image": "faultlab/faultlab:two"})
@@ -270,11 +263,11 @@ async def test_the_members_run_the_specs_image_and_another_one_is_rolled_out(
 
 @pytest.mark.slow
 async def test_a_pod_that_is_not_ready_is_waited_for_by_the_rollout_and_by_the_clusters_ready(
-    lab: Lab, members: list[Any], until: Any
+    lab: Lab, members: list[Any]
 ) -> None:
     elect(members, 0, 1)
     lab.apply("RaftCluster", "demo", {"electionTimeout": "500ms"})
-    await ready(lab, until)
+    await ready(lab)
     lab.set_pod_status("demo-1", {"conditions": [{"type": "Ready", "status": "False"}]})
     await until(lambda: lab.condition("RaftCluster", "demo", "Ready").get("reason") == "PodsNotReady")
     lab.set_pod_status("demo-2", {"conditions": [{"type": "Ready", "status": "False"}]})

@@ -13,6 +13,7 @@ import pytest
 from faultlab.contract.member import EXIT_DATA
 from faultlab_operator.core import Key
 
+from tests.support.polling import until
 from tests.unit.operator.fake_members import started
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
 from tests.unit.operator.systems.raft.helpers import FakeRaft
@@ -43,7 +44,7 @@ def is_ready(lab: Lab) -> bool:
     return lab.condition("RaftCluster", "demo", "Ready").get("status") == "True"
 
 
-async def begin(lab: Lab, until: Any, replicas: int) -> None:
+async def begin(lab: Lab, replicas: int) -> None:
     lab.apply("RaftCluster", "demo", {"replicas": replicas})
     await until(lambda: is_ready(lab) and settled(lab).get("status") == "True")
 
@@ -97,11 +98,11 @@ def refuse(lab: Lab, pod: str, code: int = EXIT_DATA) -> None:
 
 
 async def test_more_members_join_as_learners_and_vote_once_they_have_caught_up(
-    lab: Lab, five: list[Any], until: Any
+    lab: Lab, five: list[Any]
 ) -> None:
     raft = FakeRaft(five, 3)
     raft.behind = {"demo-3": COMMIT_LACKS, "demo-4": 0}
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     scale(lab, 5)
     await until(lambda: pods_wanted(lab) == 5)
     assert ids(lab) == {
@@ -129,11 +130,9 @@ async def test_more_members_join_as_learners_and_vote_once_they_have_caught_up(
     await until(lambda: any("5 members decide" in text for text in messages(lab, "MembershipChanged")))
 
 
-async def test_no_pod_is_made_under_an_id_that_may_be_lost_with_its_leader(
-    lab: Lab, five: list[Any], until: Any
-) -> None:
+async def test_no_pod_is_made_under_an_id_that_may_be_lost_with_its_leader(lab: Lab, five: list[Any]) -> None:
     raft = FakeRaft(five, 3)
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     raft.decides = False
     scale(lab, 5)
     await until(lambda: len(raft.orders) >= 2)
@@ -146,11 +145,11 @@ async def test_no_pod_is_made_under_an_id_that_may_be_lost_with_its_leader(
 
 @pytest.mark.slow
 async def test_pods_go_only_once_their_members_have_no_part_and_their_volumes_go_with_them(
-    lab: Lab, five: list[Any], until: Any
+    lab: Lab, five: list[Any]
 ) -> None:
     raft = FakeRaft(five, 5)
     raft.lead("demo-4")
-    await begin(lab, until, 5)
+    await begin(lab, 5)
     raft.outgoing = list(raft.voters)  # the leader is busy: its configuration must be left first
     fewest = []
     lab.services.cache.listen(
@@ -173,10 +172,10 @@ async def test_pods_go_only_once_their_members_have_no_part_and_their_volumes_go
 
 @pytest.mark.slow
 async def test_members_that_a_cut_off_leader_believes_to_be_gone_keep_their_pods(
-    lab: Lab, five: list[Any], until: Any
+    lab: Lab, five: list[Any]
 ) -> None:
     raft = FakeRaft(five, 5)
-    await begin(lab, until, 5)
+    await begin(lab, 5)
     for member in five[1:]:  # only the leader itself is of that opinion
         member.take_order = lambda _path, _body: (500, {})
     raft.show = lambda: None  # type: ignore[method-assign]
@@ -194,10 +193,10 @@ async def test_members_that_a_cut_off_leader_believes_to_be_gone_keep_their_pods
 
 
 async def test_orders_carry_the_proof_of_the_clusters_key_which_is_made_once(
-    lab: Lab, five: list[Any], until: Any
+    lab: Lab, five: list[Any]
 ) -> None:
     FakeRaft(five, 3)
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     secret = lab.get("Secret", "demo-peers")
     assert secret is not None
     (owner,) = secret["metadata"]["ownerReferences"]
@@ -210,9 +209,7 @@ async def test_orders_carry_the_proof_of_the_clusters_key_which_is_made_once(
     assert lab.get("Secret", "demo-peers") == secret
 
 
-async def test_a_secret_without_a_key_is_reported_and_never_overwritten(
-    lab: Lab, five: list[Any], until: Any
-) -> None:
+async def test_a_secret_without_a_key_is_reported_and_never_overwritten(lab: Lab, five: list[Any]) -> None:
     FakeRaft(five, 3)
     empty = {"metadata": {"name": "demo-peers", "namespace": NAMESPACE}, "type": "Opaque"}
     lab.registry.create("secrets", empty)
@@ -225,7 +222,7 @@ async def test_a_secret_without_a_key_is_reported_and_never_overwritten(
 
 
 async def test_a_cluster_that_never_started_begins_with_the_size_that_it_was_made_with(
-    lab: Lab, five: list[Any], until: Any
+    lab: Lab, five: list[Any]
 ) -> None:
     raft = FakeRaft(five, 3)
     five[2].ready = False
@@ -241,9 +238,9 @@ async def test_a_cluster_that_never_started_begins_with_the_size_that_it_was_mad
     await until(lambda: settled(lab).get("status") == "True" and pods_wanted(lab) == 5)
 
 
-async def test_that_a_cluster_has_served_stays_known(lab: Lab, five: list[Any], until: Any) -> None:
+async def test_that_a_cluster_has_served_stays_known(lab: Lab, five: list[Any]) -> None:
     FakeRaft(five, 3)
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     await until(lambda: config(lab)["initialState"] == "existing")
     for member in five[:3]:
         member.ready, member.leader, member.role = False, None, "follower"
@@ -255,10 +252,10 @@ async def test_that_a_cluster_has_served_stays_known(lab: Lab, five: list[Any], 
 
 
 async def test_without_a_leader_the_members_stay_as_they_are_and_go_on_when_there_is_one(
-    lab: Lab, five: list[Any], until: Any
+    lab: Lab, five: list[Any]
 ) -> None:
     raft = FakeRaft(five, 3)
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     for member in five[:3]:
         member.ready, member.leader, member.role = False, None, "preCandidate"
         member.emit("LeaderLost")
@@ -273,11 +270,11 @@ async def test_without_a_leader_the_members_stay_as_they_are_and_go_on_when_ther
 @pytest.mark.slow
 @pytest.mark.parametrize("lost", ["demo-1", "demo-2"])
 async def test_a_member_that_lost_its_data_is_replaced_under_a_new_id(
-    lab: Lab, five: list[Any], until: Any, lost: str
+    lab: Lab, five: list[Any], lost: str
 ) -> None:
     raft = FakeRaft(five, 3)
     raft.behind = {lost: COMMIT_LACKS}
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     sizes = set()
     lab.services.cache.listen(
         lambda key, _before, now: (
@@ -303,10 +300,10 @@ async def test_a_member_that_lost_its_data_is_replaced_under_a_new_id(
 
 @pytest.mark.slow
 async def test_only_one_is_replaced_at_a_time_and_none_without_a_majority_of_the_others(
-    lab: Lab, five: list[Any], until: Any
+    lab: Lab, five: list[Any]
 ) -> None:
     raft = FakeRaft(five, 3)
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     for name in ("demo-1", "demo-2"):
         member = raft.members[name]
         member.ready, member.leader = False, None
@@ -320,11 +317,9 @@ async def test_only_one_is_replaced_at_a_time_and_none_without_a_majority_of_the
 
 
 @pytest.mark.slow
-async def test_a_member_that_fell_for_another_reason_is_not_replaced(
-    lab: Lab, five: list[Any], until: Any
-) -> None:
+async def test_a_member_that_fell_for_another_reason_is_not_replaced(lab: Lab, five: list[Any]) -> None:
     raft = FakeRaft(five, 3)
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     refuse(lab, "demo-1", code=1)
     await until(lambda: not is_ready(lab))
     polls = five[0].polls
@@ -333,9 +328,9 @@ async def test_a_member_that_fell_for_another_reason_is_not_replaced(
     assert (raft.orders, lab.deleted_pods) == ([], [])
 
 
-async def test_a_replacement_goes_on_where_an_operator_left_it(lab: Lab, five: list[Any], until: Any) -> None:
+async def test_a_replacement_goes_on_where_an_operator_left_it(lab: Lab, five: list[Any]) -> None:
     raft = FakeRaft(five, 3)
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     refused_as = {"metadata": {"annotations": {"faultlab.dev/refused-as": "demo-1"}}}
     lab.registry.patch("pods", NAMESPACE, "demo-1", refused_as)
     raft.voters, raft.learners, raft.index = ["demo-0", "demo-2"], ["demo-1#2"], 2
@@ -348,11 +343,9 @@ async def test_a_replacement_goes_on_where_an_operator_left_it(lab: Lab, five: l
 
 
 @pytest.mark.slow
-async def test_a_rollout_has_the_leader_hand_over_before_it_is_restarted(
-    lab: Lab, five: list[Any], until: Any
-) -> None:
+async def test_a_rollout_has_the_leader_hand_over_before_it_is_restarted(lab: Lab, five: list[Any]) -> None:
     raft = FakeRaft(five, 3)
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     lab.apply(
         "RaftCluster", "demo", {"replicas": 3, "electionTimeout": "1s", "leaderPriority": {"demo-1": 9}}
     )
@@ -364,12 +357,10 @@ async def test_a_rollout_has_the_leader_hand_over_before_it_is_restarted(
     await until(lambda: any(expected in text for text in messages(lab, "MemberRestarted")))
 
 
-async def test_a_leader_that_does_not_hand_over_is_restarted_all_the_same(
-    lab: Lab, five: list[Any], until: Any
-) -> None:
+async def test_a_leader_that_does_not_hand_over_is_restarted_all_the_same(lab: Lab, five: list[Any]) -> None:
     raft = FakeRaft(five, 3)
     raft.refuses_to_transfer = True
-    await begin(lab, until, 3)
+    await begin(lab, 3)
     lab.apply("RaftCluster", "demo", {"replicas": 3, "electionTimeout": "1s"})
     await until(lambda: len(lab.deleted_pods) == 3)
     assert lab.deleted_pods[-1] == "demo-0"
@@ -378,11 +369,9 @@ async def test_a_leader_that_does_not_hand_over_is_restarted_all_the_same(
     await until(lambda: any("did not hand over" in text for text in messages(lab, "MemberRestarted")))
 
 
-async def test_a_removed_member_that_hears_no_leader_raises_no_warning(
-    lab: Lab, five: list[Any], until: Any
-) -> None:
+async def test_a_removed_member_that_hears_no_leader_raises_no_warning(lab: Lab, five: list[Any]) -> None:
     raft = FakeRaft(five, 5)
-    await begin(lab, until, 5)
+    await begin(lab, 5)
     raft.decides = False  # keeps the removed members' pods
     scale(lab, 3)
     key = Key("RaftCluster", NAMESPACE, "demo")

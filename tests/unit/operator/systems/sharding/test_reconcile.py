@@ -12,6 +12,7 @@ from faultlab_embedded.store.errors import Invalid
 from faultlab_operator.core import Key
 from faultlab_operator.systems import SYSTEMS
 
+from tests.support.polling import until
 from tests.unit.operator.fake_members import started
 from tests.unit.operator.lab import NAMESPACE, WELL, Lab, running_lab
 from tests.unit.operator.systems.sharding.helpers import FakeStore
@@ -63,13 +64,13 @@ def claims(lab: Lab) -> list[str]:
     return sorted(each["metadata"]["name"] for each in lab.registry.list("persistentvolumeclaims", NAMESPACE))
 
 
-async def begin(lab: Lab, until: Any, spec: dict[str, Any]) -> None:
+async def begin(lab: Lab, spec: dict[str, Any]) -> None:
     lab.apply("ShardedStore", "demo", spec)
     await until(lambda: is_ready(lab))
 
 
 async def test_a_store_becomes_ready_and_reports_what_the_directorys_leader_knows(
-    lab: Lab, nodes: list[Any], until: Any
+    lab: Lab, nodes: list[Any]
 ) -> None:
     store = FakeStore(nodes, 4)
     store.moves = (MoveStatus(7, "split", 3, 17, ("demo-1",), "demo-0 is hot"),)
@@ -77,7 +78,6 @@ async def test_a_store_becomes_ready_and_reports_what_the_directorys_leader_know
     store.decisions = (DecisionStatus("2026-01-01T00:00:00Z", "split", "shard 3 is split"),)
     await begin(
         lab,
-        until,
         {
             "capacity": {"operationsPerSecond": 300, "slowNodes": {"demo-2": 100}},
             "partitioning": {"type": "range", "splitPoints": ["g", "n"]},
@@ -103,11 +103,9 @@ async def test_a_store_becomes_ready_and_reports_what_the_directorys_leader_know
     assert SYSTEMS["ShardedStore"].members(store_manifest) == tuple(f"demo-{index}" for index in range(4))
 
 
-async def test_new_settings_are_resent_until_applied_and_restart_no_node(
-    lab: Lab, nodes: list[Any], until: Any
-) -> None:
+async def test_new_settings_are_resent_until_applied_and_restart_no_node(lab: Lab, nodes: list[Any]) -> None:
     store = FakeStore(nodes, 4)
-    await begin(lab, until, {})
+    await begin(lab, {})
     template = (lab.get("StatefulSet", "demo") or {})["spec"]["template"]
     sent, store.slow = len(store.orders), 1
 
@@ -126,9 +124,9 @@ async def test_new_settings_are_resent_until_applied_and_restart_no_node(
 
 
 @pytest.mark.slow
-async def test_nodes_that_join_are_reported_once_they_answer(lab: Lab, nodes: list[Any], until: Any) -> None:
+async def test_nodes_that_join_are_reported_once_they_answer(lab: Lab, nodes: list[Any]) -> None:
     store = FakeStore(nodes, 4)
-    await begin(lab, until, {})
+    await begin(lab, {})
     await nodes[5].stop()
     sent = len(store.orders)
 
@@ -152,10 +150,10 @@ async def test_nodes_that_join_are_reported_once_they_answer(lab: Lab, nodes: li
 
 @pytest.mark.slow
 async def test_nodes_that_leave_give_everything_away_before_their_pods_and_volumes_go(
-    lab: Lab, nodes: list[Any], until: Any
+    lab: Lab, nodes: list[Any]
 ) -> None:
     store = FakeStore(nodes, 6)
-    await begin(lab, until, {"nodes": 6})
+    await begin(lab, {"nodes": 6})
     store.slow = 1000
 
     change(lab, {"nodes": 4})
@@ -169,11 +167,9 @@ async def test_nodes_that_leave_give_everything_away_before_their_pods_and_volum
     await until(lambda: is_ready(lab) and len(status(lab)["nodes"]) == 4)
 
 
-async def test_a_number_of_pods_that_somebody_else_wrote_costs_no_data(
-    lab: Lab, nodes: list[Any], until: Any
-) -> None:
+async def test_a_number_of_pods_that_somebody_else_wrote_costs_no_data(lab: Lab, nodes: list[Any]) -> None:
     FakeStore(nodes, 4)
-    await begin(lab, until, {})
+    await begin(lab, {})
 
     lab.registry.patch("statefulsets.apps", NAMESPACE, "demo", {"spec": {"replicas": 2}})
 
@@ -182,11 +178,9 @@ async def test_a_number_of_pods_that_somebody_else_wrote_costs_no_data(
     assert len(claims(lab)) == 4
 
 
-async def test_without_a_leader_no_change_is_sent_and_no_pod_is_deleted(
-    lab: Lab, nodes: list[Any], until: Any
-) -> None:
+async def test_without_a_leader_no_change_is_sent_and_no_pod_is_deleted(lab: Lab, nodes: list[Any]) -> None:
     store = FakeStore(nodes, 5)
-    await begin(lab, until, {"nodes": 5})
+    await begin(lab, {"nodes": 5})
     store.leader, sent = None, len(store.orders)
     for node in nodes:
         node.emit("LeaderLost")
@@ -200,9 +194,9 @@ async def test_without_a_leader_no_change_is_sent_and_no_pod_is_deleted(
     assert status(lab)["shardCount"] == 5, "what was known of the map stays"
 
 
-async def test_what_can_never_change_is_refused(lab: Lab, nodes: list[Any], until: Any) -> None:
+async def test_what_can_never_change_is_refused(lab: Lab, nodes: list[Any]) -> None:
     FakeStore(nodes, 4)
-    await begin(lab, until, {"replicas": 1, "nodes": 4})
+    await begin(lab, {"replicas": 1, "nodes": 4})
 
     for spec, reported in [
         ({"partitioning": {"type": "range"}}, "it determines where keys are stored"),
@@ -217,11 +211,9 @@ async def test_what_can_never_change_is_refused(lab: Lab, nodes: list[Any], unti
     change(lab, {"nodes": 3})
 
 
-async def test_a_store_that_begins_small_keeps_its_map_where_it_is(
-    lab: Lab, nodes: list[Any], until: Any
-) -> None:
+async def test_a_store_that_begins_small_keeps_its_map_where_it_is(lab: Lab, nodes: list[Any]) -> None:
     store = FakeStore(nodes, 2)
-    await begin(lab, until, {"nodes": 2, "replicas": 1})
+    await begin(lab, {"nodes": 2, "replicas": 1})
     change(lab, {"nodes": 4})
     await until(lambda: is_ready(lab) and len(store.known) == 4)
 
@@ -230,9 +222,9 @@ async def test_a_store_that_begins_small_keeps_its_map_where_it_is(
     await until(lambda: pods_wanted(lab) == 1)
 
 
-async def test_what_happens_in_the_store_becomes_events(lab: Lab, nodes: list[Any], until: Any) -> None:
+async def test_what_happens_in_the_store_becomes_events(lab: Lab, nodes: list[Any]) -> None:
     FakeStore(nodes, 4)
-    await begin(lab, until, {})
+    await begin(lab, {})
     for number in range(40):
         nodes[0].emit("LoadSeen", detail=json.dumps({"second": number}))
     nodes[0].emit("MoveBegun", message="shard 3 goes to demo-1")
@@ -247,11 +239,9 @@ async def test_what_happens_in_the_store_becomes_events(lab: Lab, nodes: list[An
     assert lab.services.members.statuses(Key("ShardedStore", NAMESPACE, "demo"))
 
 
-async def test_a_node_that_does_not_start_is_named_with_its_trouble(
-    lab: Lab, nodes: list[Any], until: Any
-) -> None:
+async def test_a_node_that_does_not_start_is_named_with_its_trouble(lab: Lab, nodes: list[Any]) -> None:
     FakeStore(nodes, 4)
-    await begin(lab, until, {})
+    await begin(lab, {})
     await nodes[3].stop()
     waiting = {"reason": "ImagePullBackOff", "message": "no such image"}
     container = {**WELL["containerStatuses"][0], "ready": False, "state": {"waiting": waiting}}

@@ -35,6 +35,7 @@ from faultlab.load.login import Login
 from faultlab.load.workloads import list_transactions
 
 from tests.support.free_ports import free_port
+from tests.support.polling import wait_until
 from tests.support.programs import executable
 from tests.unit.workloads.load.stores import Load
 
@@ -65,16 +66,8 @@ def sql(member: PeerAddress, statement: str) -> Any:
         return cursor.fetchone()[0] if cursor.description else None
 
 
-def until(condition: Callable[[], Any]) -> None:
-    deadline = time.monotonic() + LONG_S
-    while True:
-        try:
-            if condition():
-                return
-        except psycopg.OperationalError:
-            pass
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
+def wait_for_server(condition: Callable[[], Any]) -> None:
+    wait_until(condition, ignoring=psycopg.OperationalError)
 
 
 @pytest.fixture(scope="module")
@@ -102,7 +95,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         for each in (primary, replica)
     ]
     try:
-        until(
+        wait_for_server(
             lambda: sql(replica, "SELECT true") and sql(primary, "SELECT count(*) FROM pg_stat_replication")
         )
         yield Cluster(primary, replica, str(data / "server.crt"))
@@ -118,7 +111,7 @@ def stalled(cluster: Cluster) -> Iterator[None]:
     cluster.connect().close()
     sql(cluster.primary, "ALTER SYSTEM SET synchronous_standby_names = 'absent'")
     sql(cluster.primary, "SELECT pg_reload_conf()")
-    until(lambda: sql(cluster.primary, "SHOW synchronous_standby_names"))
+    wait_for_server(lambda: sql(cluster.primary, "SHOW synchronous_standby_names"))
     yield
     stop_stalling(cluster)
 
@@ -126,7 +119,7 @@ def stalled(cluster: Cluster) -> Iterator[None]:
 def stop_stalling(cluster: Cluster) -> None:
     sql(cluster.primary, "ALTER SYSTEM RESET synchronous_standby_names")
     sql(cluster.primary, "SELECT pg_reload_conf()")
-    until(lambda: not sql(cluster.primary, "SHOW synchronous_standby_names"))
+    wait_for_server(lambda: not sql(cluster.primary, "SHOW synchronous_standby_names"))
 
 
 @pytest.mark.slow
@@ -152,7 +145,7 @@ def test_operations_answer_as_the_workloads_expect(cluster: Cluster) -> None:
 
 def test_a_replica_refuses_definitely_and_its_clients_go_to_the_primary(cluster: Cluster) -> None:
     cluster.connect().close()
-    until(lambda: sql(cluster.replica, "SELECT to_regclass('faultlab_load')"))
+    wait_for_server(lambda: sql(cluster.replica, "SELECT to_regclass('faultlab_load')"))
     connect = DIALECT.connect(cluster.config(), None)
     connection = connect(cluster.replica, LONG_S)
     assert str(connection.request(("SET", "k", "v"), LONG_S).value).startswith("cannot execute INSERT")
@@ -185,7 +178,7 @@ def test_a_read_at_a_replica_misses_the_own_write_unless_it_waits_for_the_positi
     patient.request(("GET", "own"), LONG_S)
     sql(cluster.replica, "SELECT pg_wal_replay_pause()")
     try:
-        until(lambda: sql(cluster.replica, "SELECT pg_get_wal_replay_pause_state()") == "paused")
+        wait_for_server(lambda: sql(cluster.replica, "SELECT pg_get_wal_replay_pause_state()") == "paused")
         hasty.request(("SET", "own", "1"), LONG_S)
         missed = hasty.request(("GET", "own"), LONG_S)
         assert (missed.value, missed.answered_by) == (None, cluster.replica)
@@ -286,7 +279,7 @@ def test_a_cancel_that_is_reported_after_the_commit_leaves_it_unknown(cluster: C
     """The server puts a cancel off while it commits, and notices it when it logs the COMMIT's duration."""
     sql(cluster.primary, "ALTER SYSTEM SET log_min_duration_statement = 0")
     sql(cluster.primary, "SELECT pg_reload_conf()")
-    until(lambda: sql(cluster.primary, "SHOW log_min_duration_statement") == "0")
+    wait_for_server(lambda: sql(cluster.primary, "SHOW log_min_duration_statement") == "0")
     started = sql(cluster.primary, "SELECT now()")
     waiting = (
         f"SELECT max(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND backend_start > '{started}'"
@@ -295,7 +288,7 @@ def test_a_cancel_that_is_reported_after_the_commit_leaves_it_unknown(cluster: C
     _send(connection, "BEGIN WRITE", "RPUSH late-cancel 1,")
     with ThreadPoolExecutor(1) as pool:
         commit = pool.submit(_send, connection, "COMMIT")
-        until(lambda: sql(cluster.primary, waiting))
+        wait_for_server(lambda: sql(cluster.primary, waiting))
         backend = sql(cluster.primary, waiting)
         # It sleeps through the end of its wait, so the cancel finds it in the rest of the commit.
         os.kill(backend, signal.SIGSTOP)
@@ -436,7 +429,7 @@ def test_a_deadlock_is_a_failure_in_the_history_and_leaves_nothing_behind(
 
         def between_debit_and_credit(_seconds: float) -> None:
             pool.submit(sql, cluster.primary, rival)
-            until(lambda: sql(cluster.primary, waiting))
+            wait_for_server(lambda: sql(cluster.primary, waiting))
 
         clock = SimpleNamespace(monotonic=time.monotonic, sleep=between_debit_and_credit)
         with monkeypatch.context() as patch:
@@ -462,7 +455,7 @@ def test_a_commit_whose_answer_is_lost_is_unknown_in_the_history_and_has_happene
     sql(cluster.primary, end_the_session)  # Other tests leave such sessions behind.
     with ThreadPoolExecutor(1) as pool:
         pool.submit(load.each, 1)
-        until(lambda: sql(cluster.primary, end_the_session))
+        wait_for_server(lambda: sql(cluster.primary, end_the_session))
     transfer, final = pair_events(load.finish())
     assert transfer.outcome == "info"
     assert [entries for _, _, entries in final.result] == [[value] for _, _, value in transfer.value]

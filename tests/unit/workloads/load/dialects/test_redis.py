@@ -16,6 +16,7 @@ from faultlab.load.dialects.contract import NotSent
 from faultlab.load.dialects.redis import AT_A_REPLICA, POLL_EVERY_S, Connection, member_named
 from faultlab.load.login import Login
 
+from tests.support.polling import wait_until
 from tests.unit.workloads.load.fake_member import serving
 from tests.unit.workloads.load.stores import Load, members, redis
 
@@ -30,13 +31,6 @@ def _ask(port: int, *command: str) -> object:
         return connection.request(command, 2).value
     finally:
         connection.close()
-
-
-def _until(holds: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 15
-    while not holds():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def test_all_operations_on_a_real_redis_have_an_order(tmp_path: Path) -> None:
@@ -58,7 +52,7 @@ def test_clients_send_to_whom_their_home_takes_for_the_primary(tmp_path: Path) -
         redis(tmp_path, "--repl-diskless-sync-delay", "0") as first,
         redis(tmp_path / "b", "--replicaof", "127.0.0.1", str(first)) as second,
     ):
-        _until(lambda: b"connected" in _ask(second, "ROLE"))  # type: ignore[operator]
+        wait_until(lambda: b"connected" in _ask(second, "ROLE"))  # type: ignore[operator]
         # ROLE names the address, the load knows the name.
         load = Load(tmp_path, members(first, second, host="localhost"), speaks="redis", mix=WRITES)
 
@@ -88,7 +82,7 @@ def test_a_replica_that_names_its_primary_by_a_service_leads_clients_to_that_pri
         redis(tmp_path, "--replicaof", "127.0.0.2", str(primary)) as replica,
     ):
         # The replica says that it is connected a moment before its primary lists it.
-        _until(lambda: b"connected" in _ask(replica, "ROLE") and bool(_ask(primary, "ROLE")[2]))
+        wait_until(lambda: b"connected" in _ask(replica, "ROLE") and bool(_ask(primary, "ROLE")[2]))
         load = Load(tmp_path, members(deposed, primary, replica), speaks="redis")
         load.each(20)
         assert Counter(_answered(load)) == {("ok", "m-0"): 20, ("ok", "m-1"): 40}

@@ -62,13 +62,6 @@ class Clock:
             time.sleep(0.01)
 
 
-def wait_for(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
-
-
 @contextmanager
 def worker_for(
     folder: Path,

@@ -8,7 +8,8 @@ from faultlab.load.own_client import process
 from faultlab.load.own_client.workloads import first_value
 from faultlab_operator.judge.checks.levels import LEVEL_CHECKS
 
-from tests.unit.workloads.load.own_client.runs import check, failed, judged, run, wait_for, worker_for
+from tests.support.polling import wait_until
+from tests.unit.workloads.load.own_client.runs import check, failed, judged, run, worker_for
 
 pytestmark = pytest.mark.slow
 
@@ -322,8 +323,8 @@ def test_the_client_that_asks_for_the_leader_keeps_no_message_from_the_final_rea
         "queue",
         body,
         weights={"enqueue": 1},
-        before_the_end=lambda: wait_for((tmp_path / "held").exists),
-        before_final_reads=lambda: wait_for((tmp_path / "returned").exists),
+        before_the_end=lambda: wait_until((tmp_path / "held").exists),
+        before_final_reads=lambda: wait_until((tmp_path / "returned").exists),
     )
     assert verdict.lost_writes == 0
 
@@ -367,7 +368,7 @@ def test_a_client_that_did_without_an_unsent_file_cannot_pass(tmp_path, name, ex
 def test_a_client_that_fails_without_an_unsent_file_is_told_the_option(tmp_path):
     body = "acks = open(os.path.join(os.path.dirname(__file__), 'acks.txt'))"
     with worker_for(tmp_path, "set", body, left_behind=UNSENT) as worker:
-        wait_for(lambda: worker.phase == "failed")
+        wait_until(lambda: worker.phase == "failed")
         assert "--include acks.txt" in worker.problem
 
 

@@ -9,7 +9,7 @@ import pytest
 from faultlab.contract.audits import TIMEOUT_VARIABLE, timeout_in
 from faultlab.contract.users import UsersReport
 
-from tests.unit.workloads.load.program import fetch, running, wait_until
+from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
 
@@ -339,7 +339,7 @@ def _run(path: Path, port: int, code: str, env: dict[str, str], **settings: Any)
     with serving() as service:
         config = _config(path, service.server_port, USERS + code, {"env": env}, **settings)
         with running(config, port) as base:
-            status = wait_until(base, lambda status: status["users"] == 4 and status["ok"] >= 20)
+            status = wait_for_status(base, lambda status: status["users"] == 4 and status["ok"] >= 20)
             assert status["mayAudit"]
             return _report(base)
 
@@ -454,7 +454,7 @@ def test_the_audit_of_a_load_that_ends_by_itself_waits_for_the_lab(
     with serving() as service:
         config = _config(tmp_path, service.server_port, USERS + ASKS + ends, heldBack=True)
         with running(config, unused_tcp_port) as base:
-            wait_until(
+            wait_for_status(
                 base, lambda status: status["ended"] and b'"stopped"' in fetch(f"{base}/stats/requests")
             )
             for _ in range(20):  # Each answer gives a listener that is not held back a turn.

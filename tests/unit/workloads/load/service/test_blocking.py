@@ -12,7 +12,7 @@ import pytest
 from faultlab.contract.load import Blocker
 from faultlab.load.service.blocking import SAMPLE_NS, Place, Sample, Stall, Stalls
 
-from tests.unit.workloads.load.program import running, wait_until
+from tests.unit.workloads.load.program import running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config
 
@@ -172,10 +172,10 @@ def test_a_real_load_names_the_line(
         config = _config(tmp_path, service.server_port, BLOCKING, workers=workers)
         (tmp_path / "own" / "helper.py").write_text(HELPER)
         with running(config, unused_tcp_port) as base:
-            status = wait_until(base, lambda status: status["ok"] > 20)
+            status = wait_for_status(base, lambda status: status["ok"] > 20)
             for case in cases:
                 (tmp_path / "locustfile" / f"{case}.flag").touch()
-                status = wait_until(base, lambda status, case=case: expected[case] in named(status))
+                status = wait_for_status(base, lambda status, case=case: expected[case] in named(status))
     assert "hunter2" not in str(status)
 
 
@@ -207,7 +207,7 @@ def test_a_real_load_that_is_stopped_in_a_users_line_blames_the_machine(
     with serving() as service:
         config = _config(tmp_path, service.server_port, STOPS_ITSELF)
         with running(config, unused_tcp_port) as base:
-            wait_until(base, lambda status: status["ok"] > 20)
+            wait_for_status(base, lambda status: status["ok"] > 20)
             pid, deadline = int((tmp_path / "pid").read_text()), time.monotonic() + 60
             (tmp_path / "locustfile" / "stop").touch()
             try:
@@ -217,5 +217,5 @@ def test_a_real_load_that_is_stopped_in_a_users_line_blames_the_machine(
                 time.sleep(1.5)  # The stall itself.
             finally:
                 os.kill(pid, signal.SIGCONT)
-            stalls = long_stalls(wait_until(base, lambda status: bool(long_stalls(status))))
+            stalls = long_stalls(wait_for_status(base, lambda status: bool(long_stalls(status))))
     assert {(each["by"], each["blocker"]) for each in stalls} == {("machine", None)}

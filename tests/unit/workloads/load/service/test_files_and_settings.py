@@ -12,7 +12,7 @@ from faultlab.contract.locustfile.files import MOST_UNPACKED_BYTES, BadFiles, Fi
 from faultlab.contract.locustfile.settings import LAB_SETTINGS, LAB_VARIABLES, BadSettings, read_settings
 from faultlab.contract.users import UsersReport
 
-from tests.unit.workloads.load.program import fetch, running, wait_until
+from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
 
@@ -161,7 +161,7 @@ def test_a_project_runs_with_its_own_settings_and_without_the_labs(
             tmp_path, service.server_port, PROJECT, {**own, "settings": {"shop": "né"}}, workers=2
         )
         with running(config, unused_tcp_port) as base:
-            status = wait_until(base, lambda status: status["ok"] >= 20)
+            status = wait_for_status(base, lambda status: status["ok"] >= 20)
     assert set(service.paths) == {"/home/word/00ff/n%C3%A9"}
     assert status["setAside"] == ["expect-workers", "master", "run-time", "LOCUST_HOST", "LOCUST_MODE_WORKER"]
 
@@ -171,7 +171,7 @@ def test_pytest_style_users_outlive_a_failed_assert(tmp_path: Path, unused_tcp_p
         serving() as service,
         running(_config(tmp_path, service.server_port, PYTEST_STYLE), unused_tcp_port) as base,
     ):
-        wait_until(base, lambda status: status["fail"] >= 10 and status["ok"] >= 10)
+        wait_for_status(base, lambda status: status["fail"] >= 10 and status["ok"] >= 10)
         assert set(_requests(base)) == {"GET /broken", "GET /fast"}
 
 
@@ -212,7 +212,7 @@ def test_a_pytest_style_test_may_raise_only_what_a_failed_request_has_recorded(
         serving() as service,
         running(_config(tmp_path, service.server_port, RAISES, users=5), unused_tcp_port) as base,
     ):
-        wait_until(base, lambda status: status["ok"] + status["fail"] >= 100)
+        wait_for_status(base, lambda status: status["ok"] + status["fail"] >= 100)
         _requests(base)
         last = msgspec.json.decode(fetch(f"{base}/faultlab/history").splitlines()[-1])
     report = msgspec.convert(last["value"], UsersReport)

@@ -7,7 +7,7 @@ import pytest
 
 from faultlab.contract.users import UsersReport
 
-from tests.unit.workloads.load.program import fetch, running, wait_until
+from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
 
@@ -92,7 +92,7 @@ def _report(path: Path, code: str, workers: int, port: int) -> UsersReport:
     with serving() as service:
         own = {"settings": {"exclude-tags": "slow"}}
         with running(_config(path, service.server_port, code, own, workers=workers), port) as base:
-            wait_until(base, lambda status: status["users"] == 4 and len(service.paths) >= 4)
+            wait_for_status(base, lambda status: status["users"] == 4 and len(service.paths) >= 4)
             _requests(base)
             last = msgspec.json.decode(fetch(f"{base}/faultlab/history").splitlines()[-1])
     return msgspec.convert(last["value"], UsersReport)

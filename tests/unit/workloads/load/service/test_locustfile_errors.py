@@ -9,7 +9,7 @@ import pytest
 
 from faultlab.contract.users import USER_STOPPED, UserClass, UsersReport
 
-from tests.unit.workloads.load.program import fetch, running, wait_until
+from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
 
@@ -112,7 +112,7 @@ def test_each_exception_counts_once_and_is_reported_with_its_line(
         own = {"env": {"GIVEN": "fine"}}
         config = _config(tmp_path, service.server_port, RAISING, own, users=6, workers=workers)
         with running(config, unused_tcp_port) as base:
-            wait_until(base, lambda status: status["info"] == 9 and status["users"] == 1)
+            wait_for_status(base, lambda status: status["info"] == 9 and status["users"] == 1)
             requests = _requests(base)
             last = msgspec.json.decode(fetch(f"{base}/faultlab/history").splitlines()[-1])
     seen = {key: [(each.error or "ok").partition(":")[0] for each in some] for key, some in requests.items()}
@@ -198,7 +198,7 @@ def test_an_exception_that_keeps_users_from_starting_fails_the_load(
     with serving() as service:
         config = _config(tmp_path, service.server_port, VISITOR + more, workers=workers)
         with running(config, unused_tcp_port) as base:
-            status = wait_until(base, lambda status: status["phase"] == "failed")
+            status = wait_for_status(base, lambda status: status["phase"] == "failed")
     assert status["message"].startswith(message)
     assert not status["ended"]
 
@@ -251,9 +251,9 @@ def test_users_whom_a_shape_takes_away_did_not_stop_by_themselves_and_their_hang
     with serving() as service:
         config = _config(tmp_path, service.server_port, SHAPED, workers=workers)
         with running(config, unused_tcp_port) as base:
-            wait_until(base, lambda status: status["ok"] and service.paths.count("/hang") == 2)
+            wait_for_status(base, lambda status: status["ok"] and service.paths.count("/hang") == 2)
             (tmp_path / "locustfile" / "fewer").touch()
-            wait_until(base, lambda status: status["users"] == 0)
+            wait_for_status(base, lambda status: status["users"] == 0)
             requests, users = _requests(base), _users(base)
     assert [each.error for each in (*requests["GET /hang"], *requests["TASK talk"])] == [USER_STOPPED] * 2
     assert {name: (each.started, each.running, each.died, each.stopped) for name, each in users.items()} == {
@@ -272,9 +272,9 @@ def test_the_end_of_a_shape_takes_no_user_away_and_keeps_what_hangs(
     with serving() as service:
         config = _config(tmp_path, service.server_port, SHAPED, workers=workers, heldBack=True)
         with running(config, unused_tcp_port) as base:
-            wait_until(base, lambda status: status["ok"] and service.paths.count("/hang") == 2)
+            wait_for_status(base, lambda status: status["ok"] and service.paths.count("/hang") == 2)
             (tmp_path / "locustfile" / "end").touch()
-            status = wait_until(base, lambda status: status["ended"])
+            status = wait_for_status(base, lambda status: status["ended"])
             requests, users = _requests(base), _users(base)
     assert [(each["what"], each["by"]) for each in status["changes"] if each["by"] != "machine"] == [
         ("ended", "file")
@@ -309,9 +309,9 @@ def test_a_worker_that_stands_still_is_noticed(tmp_path: Path, unused_tcp_port: 
     with serving() as service:
         config = _config(tmp_path, service.server_port, VISITOR + blocks, workers=2)
         with running(config, unused_tcp_port) as base:
-            wait_until(base, lambda status: status["ok"] > 50 and status["users"] == 4)
+            wait_for_status(base, lambda status: status["ok"] > 50 and status["users"] == 4)
             (tmp_path / "locustfile" / "block").touch()
-            wait_until(base, is_noticed)
+            wait_for_status(base, is_noticed)
             _requests(base)
             lines = map(msgspec.json.decode, fetch(f"{base}/faultlab/history").splitlines())
     stalls = [(line["value"]["timeNs"], line["value"]["lastedNs"]) for line in lines if line["f"] == "load"]
@@ -332,5 +332,7 @@ def test_what_abort_conditions_need_is_measured_while_users_come_and_a_worker_ha
     with serving() as service:
         config = _config(tmp_path, service.server_port, VISITOR + churn, workers=2)
         with running(config, unused_tcp_port) as base:
-            wait_until(base, lambda status: status["ok"])
-            wait_until(base, lambda status: status["ok"] > 3 and (status["pace"] or {}).get("seconds") == 3)
+            wait_for_status(base, lambda status: status["ok"])
+            wait_for_status(
+                base, lambda status: status["ok"] > 3 and (status["pace"] or {}).get("seconds") == 3
+            )

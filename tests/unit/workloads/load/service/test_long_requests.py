@@ -8,7 +8,7 @@ from faultlab.contract.timeouts import Timeouts
 from faultlab.load.service.long_requests import LongRequests
 from faultlab.load.service.recorder import RequestRecorder
 
-from tests.unit.workloads.load.program import running, wait_until
+from tests.unit.workloads.load.program import running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config
 
@@ -52,4 +52,4 @@ def test_an_open_poll_is_known_and_does_not_hang(tmp_path: Path, unused_tcp_port
     with serving() as service:
         config = _config(tmp_path, service.server_port, POLLS, timeouts={"endpointsMs": {"/hang": 600_000}})
         with running(config, unused_tcp_port) as base:
-            assert wait_until(base, lambda status: status["oldestRequestMs"] > 100)["longestWaitMs"] == 0
+            assert wait_for_status(base, lambda status: status["oldestRequestMs"] > 100)["longestWaitMs"] == 0

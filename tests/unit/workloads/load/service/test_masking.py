@@ -25,7 +25,7 @@ from faultlab.masking import PLACEHOLDER, Finder, Masker, is_secret_name, mask_t
 
 from tests.support import ROOT
 from tests.support.markers import markers_in
-from tests.unit.workloads.load.program import LOAD, fetch, running, wait_until
+from tests.unit.workloads.load.program import LOAD, fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _at_least, _config
 
@@ -208,11 +208,11 @@ def test_no_secret_leaves_the_load(
     with serving() as service:
         config = _config(tmp_path, service.server_port, CARELESS, own, workers=workers)
         with running(config, unused_tcp_port, new_interpreter=True) as base:
-            wait_until(base, _at_least(8))
-            wait_until(base, lambda _: b"rejected" in fetch(f"{base}/faultlab/history"))
-            wait_until(base, lambda _: b"xxx" in fetch(f"{base}/stats/failures/csv"))
+            wait_for_status(base, _at_least(8))
+            wait_for_status(base, lambda _: b"rejected" in fetch(f"{base}/faultlab/history"))
+            wait_for_status(base, lambda _: b"xxx" in fetch(f"{base}/stats/failures/csv"))
             fetch(f"{base}/faultlab/finish", "POST")
-            status = wait_until(base, lambda status: status["phase"] == "finished")
+            status = wait_for_status(base, lambda status: status["phase"] == "finished")
             outputs = {route: fetch(base + route) for route in ROUTES.split()}
     outputs["log"] = (tmp_path / "load.log").read_bytes()
     assert markers_in(" ".join(set(service.paths))) == {"Mk7Token", "Mk7Tenant", "Mk7Query", "Mk7Conf"}

@@ -20,7 +20,7 @@ from faultlab_cli.runs.locustfile import with_locustfile
 from faultlab_operator.loads.locustfile import Locustfile
 
 from tests.support.fork_server import ForkServer
-from tests.unit.workloads.load.program import LOAD, fetch, running, wait_until
+from tests.unit.workloads.load.program import LOAD, fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
 
@@ -316,7 +316,7 @@ def test_the_misses_of_all_processes_are_in_the_history_once(tmp_path: Path, unu
     with serving() as service:
         config = _config(tmp_path, service.server_port, SWALLOWS, {"leftBehind": LEFT}, workers=2)
         with running(config, unused_tcp_port, new_interpreter=True) as base:
-            wait_until(base, lambda status: status["ok"] >= 20)
+            wait_for_status(base, lambda status: status["ok"] >= 20)
             _requests(base)
             last = msgspec.json.decode(fetch(f"{base}/faultlab/history").splitlines()[-1])
     misses = msgspec.convert(last["value"], UsersReport).misses

@@ -16,7 +16,7 @@ from faultlab.contract.probe_ports import PROBE_PORTS
 from faultlab.history.events import Event
 from faultlab.load.service.reconnecting import Lifetimes
 
-from tests.unit.workloads.load.program import fetch, running, wait_until
+from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import Service, serving
 from tests.unit.workloads.load.service.test_audits import _report
 from tests.unit.workloads.load.service.test_own_locustfile import _at_least, _config, _requests
@@ -115,7 +115,7 @@ def test_the_probe_goes_on_while_the_load_is_blocked_and_makes_no_request(tmp_pa
         service.verify_request = accept
         config = _config(tmp_path, service.server_port, BLOCKS.format(go_on=go_on), users=1, heldBack=True)
         with running(config, unused_tcp_port) as base:
-            wait_until(base, _at_least(3))
+            wait_for_status(base, _at_least(3))
             requests, [report] = _requests(base), reports_of(base)
     assert set(requests) == {"GET /"}
     assert {each.outcome for each in report.attempts} == {"opened"}
@@ -127,7 +127,7 @@ def test_a_load_with_several_workers_has_one_probe_and_all_reconnect(tmp_path: P
     with serving() as service:
         ports, settings = source_ports(service), {"workers": 2, "heldBack": True, "reconnectEveryMs": 30}
         with running(_config(tmp_path, service.server_port, None, **settings), unused_tcp_port) as base:
-            wait_until(base, lambda _: len(ports) >= 200 and len(set(ports) & set(PROBE_PORTS)) >= 3)
+            wait_for_status(base, lambda _: len(ports) >= 200 and len(set(ports) & set(PROBE_PORTS)) >= 3)
             _requests(base)
             [report] = reports_of(base)
     assert sum(each.count for each in report.attempts) >= len([each for each in ports if each in PROBE_PORTS])
@@ -139,7 +139,7 @@ def test_by_default_users_keep_their_connections_and_the_probe_can_be_off(tmp_pa
         ports = source_ports(service)
         config = _config(tmp_path, service.server_port, None, heldBack=True, connectionProbe=False)
         with running(config, unused_tcp_port) as base:
-            wait_until(base, _at_least(100))
+            wait_for_status(base, _at_least(100))
             _requests(base)
             assert not reports_of(base)
     assert len(ports) == 4
@@ -152,7 +152,7 @@ def test_users_reconnect_without_an_error_and_keep_their_cookies(tmp_path: Path,
         ports, code = source_ports(service), base_class and VISITOR.format(base=base_class)
         config = _config(tmp_path, service.server_port, code, reconnectEveryMs=30)
         with running(config, unused_tcp_port) as base:
-            wait_until(base, lambda _: len(ports) >= 20)
+            wait_for_status(base, lambda _: len(ports) >= 20)
             requests = _requests(base)
     assert {each.outcome for each in requests["GET /"]} == {"ok"}
     assert service.cookies["/"] == (base_class and "session=1")
@@ -191,7 +191,7 @@ def test_only_requests_that_connect_to_the_service_are_new(
             tmp_path, service.server_port, code, heldBack=True, connectionProbe=False, **settings
         )
         with running(config, unused_tcp_port) as base:
-            wait_until(base, _at_least(30))
+            wait_for_status(base, _at_least(30))
             spans = _report(base).old_connections
     assert spans is not None
     assert (not spans) == are_all_new

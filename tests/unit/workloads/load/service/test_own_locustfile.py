@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events
 
-from tests.unit.workloads.load.program import COMMAND, fetch, running, wait_until
+from tests.unit.workloads.load.program import COMMAND, fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import SLOW_S, Service, serving
 
 pytestmark = pytest.mark.slow
@@ -121,7 +121,7 @@ def _config(path: Path, port: int, code: str | None, own: Any = None, **settings
 def _requests(base: str) -> dict[str, list[Operation]]:
     """Ends the load, and returns its history by key, which must be well formed and agree with the status."""
     fetch(f"{base}/faultlab/finish", "POST")
-    status = wait_until(base, lambda status: status["phase"] == "finished")
+    status = wait_for_status(base, lambda status: status["phase"] == "finished")
     events = msgspec.json.Decoder(Event).decode_lines(fetch(f"{base}/faultlab/history"))
     assert [event.time for event in events] == sorted(event.time for event in events)
     operations = pair_events(events)
@@ -146,12 +146,12 @@ def test_a_plain_file_runs_as_it_is_and_its_requests_are_the_history(
     with serving() as service:
         config = _config(tmp_path, service.server_port, PLAIN, workers=workers)
         with running(config, unused_tcp_port) as base:
-            status = wait_until(base, _at_least(100))
+            status = wait_for_status(base, _at_least(100))
             assert (status["phase"], status["users"]) == ("running", 4)
             assert b"faultlab/page/tab.js" in fetch(base)
             requests = _requests(base)
             assert b"GET,/product," in fetch(f"{base}/stats/requests/csv") or workers > 1
-            assert not [each for each in wait_until(base, bool)["changes"] if each["by"] != "machine"]
+            assert not [each for each in wait_for_status(base, bool)["changes"] if each["by"] != "machine"]
     assert set(requests) == {"POST /login", "GET /", "GET /product"}
     assert len(requests["POST /login"]) == 4
     assert (service.cookies["/login"], service.cookies["/product?id=0"]) == (None, "session=1")
@@ -192,7 +192,7 @@ def test_the_errors_of_other_clients_are_in_the_history_with_their_kind_and_stat
     with serving() as service:
         config = _config(tmp_path, service.server_port, OTHER_CLIENTS, users=1)
         with running(config, unused_tcp_port) as base:
-            wait_until(base, _at_least(3, "fail"))
+            wait_for_status(base, _at_least(3, "fail"))
             requests = _requests(base)
     assert {key: (only.error.partition(":")[0], only.result) for key, (only,) in requests.items()} == {
         "RPC 0": ("status", 503),
@@ -207,9 +207,9 @@ def test_every_way_in_which_a_request_can_end_is_in_the_history(tmp_path: Path, 
         config = _config(tmp_path, service.server_port, EVERY_OUTCOME)
         (tmp_path / "own" / "paths.py").write_text("BROKEN = '/broken'")
         with running(config, unused_tcp_port) as base:
-            wait_until(base, lambda _: service.paths.count("/hang") == 4)
+            wait_for_status(base, lambda _: service.paths.count("/hang") == 4)
             requests = _requests(base)
-            wait_until(base, lambda _: (tmp_path / "locustfile" / "stopped").exists())
+            wait_for_status(base, lambda _: (tmp_path / "locustfile" / "stopped").exists())
     seen = {
         key: [(each.outcome, (each.error or "").partition(":")[0]) for each in some]
         for key, some in requests.items()
@@ -255,7 +255,7 @@ def test_a_shape_sets_the_users_and_ends_the_load(tmp_path: Path, workers: int, 
     with serving() as service:
         config = _config(tmp_path, service.server_port, PLAIN + shape, workers=workers)
         with running(config, unused_tcp_port) as base:
-            status = wait_until(base, lambda status: status["phase"] == "finished")
+            status = wait_for_status(base, lambda status: status["phase"] == "finished")
             assert len(_requests(base)["POST /login"]) == 2
     assert (status["shapedBy"], status["ended"]) == ("Short", "at the wish of its locustfile")
     assert [each["what"] for each in status["changes"] if each["by"] != "machine"] == ["ended"]
@@ -270,14 +270,14 @@ def test_without_a_file_users_keep_a_rate_and_notice_a_service_that_is_gone(
     with serving() as service:
         config = _config(tmp_path, service.server_port, None, speaks=speaks, arrival=arrival)
         with running(config, unused_tcp_port_factory()) as base:
-            wait_until(base, _at_least(50))
+            wait_for_status(base, _at_least(50))
             requests = _requests(base)
     assert set(requests) == {key}
     due = sorted(each.due for each in requests[key])
     assert (due[40] - due[10]) / 1e9 == pytest.approx(30 / 50, rel=0.05)
     config = _config(tmp_path, service.server_port, None, speaks=speaks, stop={"operations": 10})
     with running(config, unused_tcp_port_factory()) as base:
-        wait_until(base, lambda status: status["phase"] == "finished")
+        wait_for_status(base, lambda status: status["phase"] == "finished")
         errors = {(each.outcome, each.error) for each in _requests(base)[key]}
     assert errors == {("fail", "connection: Connection refused")}
 
@@ -308,7 +308,7 @@ def test_a_file_whose_tasks_only_raise_fails_the_load(tmp_path: Path, unused_tcp
         serving() as service,
         running(_config(tmp_path, service.server_port, code), unused_tcp_port) as base,
     ):
-        status = wait_until(base, lambda status: status["phase"] == "failed")
+        status = wait_for_status(base, lambda status: status["phase"] == "failed")
     assert status["message"].startswith("no user has made a request: locustfile.py, line 11: AttributeError")
 
 
@@ -355,7 +355,7 @@ def test_both_http_clients_verify_the_service_with_the_ca(
             tmp_path, service.server_port, code, caFile=str(tmp_path / "ca.crt"), serverName=name
         )
         with running(config, unused_tcp_port) as base:
-            wait_until(base, lambda status: status["ok"] + status["fail"] + status["info"] == 4)
+            wait_for_status(base, lambda status: status["ok"] + status["fail"] + status["info"] == 4)
             requests = _requests(base)
     assert set(requests) == {"GET Plain", "GET Fast"}
     for some in requests.values():
@@ -378,5 +378,5 @@ def test_requirements_are_installed_from_the_index(tmp_path: Path, unused_tcp_po
     own = {"requirements": ["shop-paths==1.0"], "indexUrl": (tmp_path / "index").as_uri()}
     with serving() as service:
         with running(_config(tmp_path, service.server_port, code, own), unused_tcp_port) as base:
-            wait_until(base, _at_least(4))
+            wait_for_status(base, _at_least(4))
         assert "/installed" in service.paths

@@ -14,7 +14,7 @@ import pytest
 from faultlab.contract.load import Locustfile
 from faultlab.load.service.own_file import prepare
 
-from tests.unit.workloads.load.program import fetch, running, wait_until
+from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _at_least, _config
 
@@ -47,7 +47,7 @@ def test_a_secret_sets_the_arguments_of_the_file_and_stays_off_the_page(
     own = {"settings": {"api-token": "of-the-manifest"}}
     with serving() as service:
         with running(_config(tmp_path, service.server_port, CODE, own, workers=2), unused_tcp_port) as base:
-            wait_until(base, _at_least(8))
+            wait_for_status(base, _at_least(8))
             page = fetch(f"{base}/")
         assert set(service.paths) == {"/marker-1/marker-2"}
     assert b"marker-" not in page

@@ -16,12 +16,6 @@ TIMES = LinkTimes.for_heartbeat(0.05)
 KEY = bytes(range(32))
 
 
-async def until(condition: Callable[[], object], deadline_s: float = 5) -> None:
-    async with asyncio.timeout(deadline_s):
-        while not condition():  # noqa: ASYNC110 - any condition
-            await asyncio.sleep(0.002)
-
-
 class End:
     """One member's transport and what it saw."""
 

@@ -38,7 +38,8 @@ from faultlab.runtime.peers.handshake import (
 )
 from faultlab.runtime.peers.key import read_key
 
-from tests.unit.workloads.runtime.peers.helpers import KEY, Members, Stranger, first_answer, until
+from tests.support.polling import until
+from tests.unit.workloads.runtime.peers.helpers import KEY, Members, Stranger, first_answer
 
 OTHER_KEY = bytes(32)
 A = Identity("demo", "a", "uuid-a", KEY)
@@ -365,7 +366,7 @@ async def test_who_does_not_finish_the_handshake_is_dropped_however_slowly_it_ta
             await asyncio.sleep(0.1)
 
     talking = asyncio.ensure_future(trickle())
-    await until(lambda: a.refusals() == {"timeout": 3}, deadline_s=5)
+    await until(lambda: a.refusals() == {"timeout": 3}, within_s=5)
     talking.cancel()
     await until(lambda: not a.transport._strangers)  # the last one's socket closes in a later turn
     assert await silent.answer() == (0, b"")

@@ -15,7 +15,8 @@ from faultlab.runtime.peers import link as link_module
 from faultlab.runtime.peers.frames import FIRST_CHANNEL, MAX_FRAME_BYTES, REFUSED, WELCOME, FrameReader, frame
 from faultlab.runtime.peers.handshake import Identity
 
-from tests.unit.workloads.runtime.peers.helpers import Members, Stranger, free_port, until
+from tests.support.polling import until
+from tests.unit.workloads.runtime.peers.helpers import Members, Stranger, free_port
 
 
 @pytest.fixture
@@ -43,7 +44,7 @@ async def test_a_peer_that_comes_back_is_reached_again_soon(pair: Members) -> No
     await until(lambda: a.downs == ["b"])
     assert not a.transport.links["b"].send_request(FIRST_CHANNEL, b"refused, not kept")
     again = await pair.start("b")
-    await until(lambda: a.transport.links["b"].connected, deadline_s=1)
+    await until(lambda: a.transport.links["b"].connected, within_s=1)
     a.transport.links["b"].send_urgent(FIRST_CHANNEL, b"hello again")
     await until(lambda: again.received == [("a", 16, b"hello again")])
 
@@ -150,14 +151,14 @@ async def test_a_peer_whose_address_changes_is_dialled_there(pair: Members) -> N
     pair.ports["b"] = free_port()
     await pair.start("b")
     a.transport.update_peers({"b": ("127.0.0.1", pair.ports["b"])})
-    await until(lambda: a.connected("b"), deadline_s=2)
+    await until(lambda: a.connected("b"), within_s=2)
 
 
 async def test_the_end_of_a_peers_process_is_reported_at_once_and_only_once(pair: Members) -> None:
     a, b = await pair.start("a"), await pair.start("b")
     await until(lambda: a.connected("b") and b.connected("a"))
     await b.transport.stop()
-    await until(lambda: a.lost == ["b"], deadline_s=0.5)
+    await until(lambda: a.lost == ["b"], within_s=0.5)
 
 
 @pytest.mark.parametrize("reset", [True, False])

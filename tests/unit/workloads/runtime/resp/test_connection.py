@@ -12,6 +12,8 @@ from faultlab.runtime.resp import connection as connection_module
 from faultlab.runtime.resp.handler import CommandSpec, Kind, Slot
 from faultlab.runtime.resp.server import RespServer
 
+from tests.support.polling import until
+
 
 class Recorder:
     """Keeps requests until the test answers them."""
@@ -59,13 +61,6 @@ class Client:
     async def ask(self, *args: bytes) -> object:
         self.send(*args)
         return await self.reply()
-
-
-async def until(condition: object, deadline_s: float = 5) -> None:
-    assert callable(condition)
-    async with asyncio.timeout(deadline_s):
-        while not condition():  # noqa: ASYNC110 - any condition
-            await asyncio.sleep(0.001)
 
 
 class World:

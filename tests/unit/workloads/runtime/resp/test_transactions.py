@@ -12,8 +12,9 @@ from faultlab.runtime.resp.acl import AccessControl
 from faultlab.runtime.resp.handler import CommandSpec
 from faultlab.systems.raft.kv.commands import prepare_transaction
 
+from tests.support.polling import until
 from tests.unit.workloads.runtime.resp.test_acl import USERS, Applied, code, serving
-from tests.unit.workloads.runtime.resp.test_connection import Client, World, until
+from tests.unit.workloads.runtime.resp.test_connection import Client, World
 from tests.unit.workloads.runtime.resp.test_redis import ask_port, ask_redis, lines, redis  # noqa: F401 - a fixture
 
 

@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import Any
 
 import hiredis
-import pytest
 
 from tests.support.fork_server import ForkServer, Process
 from tests.support.free_ports import free_ports
+from tests.support.polling import wait_until
 
 PROGRAM = "from faultlab.node import main; main()"
 IMPORTS = "import aiohttp.web, faultlab.node, faultlab.runtime.process, faultlab.systems.raft.member"
@@ -30,14 +30,8 @@ TIMEOUT_S = 60
 
 
 def wait_for(what: str, condition: Callable[[], Any], deadline_s: float = TIMEOUT_S) -> Any:
-    """The condition's first true value; fails with `what` when it does not come in time."""
-    end = time.monotonic() + deadline_s
-    while time.monotonic() < end:
-        with contextlib.suppress(OSError):
-            if value := condition():
-                return value
-        time.sleep(0.01)
-    pytest.fail(f"after {deadline_s} s still not: {what}")
+    """Waits for a condition that asks members, which may not be listening yet."""
+    return wait_until(condition, what, deadline_s, ignoring=OSError)
 
 
 class Client:

@@ -7,7 +7,6 @@ import shutil
 import socket
 import subprocess
 import threading
-import time
 
 import pytest
 import redis
@@ -21,6 +20,7 @@ from faultlab.systems.sharding.placement.space import SLOTS
 from faultlab.systems.sharding.router.topology import MAP_PORT
 
 from tests.support.free_ports import BLOCK, END, FIRST
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -90,17 +90,10 @@ class Store:
         self.claims.close()
 
 
-def wait_for(condition, for_s=20):
-    end_s = time.monotonic() + for_s
-    while not condition():
-        assert time.monotonic() < end_s, "waited in vain"
-        time.sleep(0.02)
-
-
 @pytest.fixture(scope="module")
 def store(tmp_path_factory):
     store = Store(tmp_path_factory.mktemp("store"))
-    wait_for(lambda: all(member.not_ready() is None for member in store.members))
+    wait_until(lambda: all(member.not_ready() is None for member in store.members))
     yield store
     store.end()
 
