@@ -2,7 +2,7 @@
 
 import re
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from rich.console import Console
@@ -13,8 +13,9 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.comparison import PAGE, compare_lessons
+from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.runner import Run
-from faultlab_cli.runs.series import worst
+from faultlab_cli.runs.series import describe_worst, worst
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.terminal.documents import Output
 from faultlab_operator.overrides import Document
@@ -40,9 +41,12 @@ def all_variants(scenario: Document, request: Request) -> list[Variant]:
     return variants
 
 
-def run_each(variants: Sequence[Variant], run: Run, out: Path, console: Console) -> dict[int, int | CliError]:
+def run_each(
+    variants: Sequence[Variant], run: Run, conclude: Callable[[Outcome], int], out: Path, console: Console
+) -> dict[int, int | CliError]:
     """Runs each into its folder, and returns its exit code or why it came to no verdict, by its position.
 
+    `conclude` prints a run's last screen and returns its exit code.
     Raises CliError if the first comes to none: there is then nothing to compare with.
     """
     check_folder(out)
@@ -50,7 +54,7 @@ def run_each(variants: Sequence[Variant], run: Run, out: Path, console: Console)
     for index, variant in enumerate(variants):
         console.print(Text(f"\nRun {index + 1} of {len(variants)}: {variant.title}", style="bold"))
         try:
-            results[index] = run(variant.document, folder_of(index, variant, out), ci.NONE)
+            results[index] = conclude(run(variant.document, folder_of(index, variant, out), ci.NONE))
         except CliError as error:
             if index == 0:
                 raise
@@ -74,8 +78,9 @@ def compare_all(
     *,
     open_page: bool | None,
     output: Output,
+    simulated: bool,
 ) -> int:
-    """Prints the table, writes the report, and returns the worst exit code."""
+    """Prints the table, writes the report, prints the worst verdict, and returns the worst exit code."""
     judged, failures, codes = [], [], []
     for index, result in results.items():
         variant = variants[index]
@@ -86,4 +91,5 @@ def compare_all(
             judged.append((variant.title, folder_of(index, variant, out)))
             codes.append(result)
     compare_lessons(judged, out / PAGE, console, without_verdict=failures, open_page=open_page, output=output)
+    console.print(Text(f"\n{describe_worst(codes, 'run', simulated=simulated)}", "bold"))
     return worst(codes)

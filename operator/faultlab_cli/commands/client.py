@@ -125,6 +125,7 @@ def check(
 
     from faultlab_cli.alternatives.variants import Request, as_requested
     from faultlab_cli.runs.ci import Papers
+    from faultlab_cli.runs.last_screen import print_last_screen
     from faultlab_cli.runs.runner import Place, world_for
     from faultlab_cli.terminal.console import PipedConsole
     from faultlab_cli.terminal.documents import Output
@@ -142,4 +143,6 @@ def check(
         client = file.parent / DEFAULT_FILE
     scenario = trying.without_faults(as_requested(written, replace(request, client=client)).document)
     with world_for([scenario], place, console, open_page=False) as run:
-        raise typer.Exit(run(scenario, out, Papers(None, None, Output.table)))
+        outcome = run(scenario, out, Papers(None, None, Output.table))
+    print_last_screen(console, outcome, verbose=True)  # Its tables show which methods of the client work.
+    raise typer.Exit(outcome.exit_code)

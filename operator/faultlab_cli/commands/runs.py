@@ -29,6 +29,10 @@ from faultlab_cli.terminal.documents import Output, show
 OutputOfRun = Annotated[
     Output, output_option("the verdict, as in verdict.json; everything else goes to standard error")
 ]
+Verbose = Annotated[
+    bool,
+    typer.Option("--verbose", "-v", help="Also print the whole story, all tables, and the evidence."),
+]
 
 
 def run(
@@ -130,6 +134,12 @@ def run(
     junit: Junit = None,
     summary: Summary = None,
     output: OutputOfRun = Output.table,
+    verbose: Verbose = False,
+    # For programs that start this command, such as `make demo`, and may print nothing after the verdict.
+    next_steps: Annotated[
+        list[str] | None,
+        typer.Option("--next-step", hidden=True, help="Add this advice to the last screen."),
+    ] = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
     lab_namespace: LabNamespace = DEFAULT_LAB_NAMESPACE,
@@ -138,6 +148,7 @@ def run(
     from faultlab_cli.alternatives.variants import Request
     from faultlab_cli.runs.ci import Papers
     from faultlab_cli.runs.command import RunCommand
+    from faultlab_cli.runs.outcome import NextStep
     from faultlab_cli.runs.runner import Place
     from faultlab_cli.terminal.console import PipedConsole
 
@@ -166,6 +177,8 @@ def run(
         compare_with=compare_with,
         keep=keep,
         open_page=open_page,
+        verbose=verbose,
+        next_steps=[NextStep(text) for text in next_steps or ()],
     )
     raise typer.Exit(command.execute())
 
@@ -224,6 +237,7 @@ def report(
     exit_code: Annotated[
         bool, typer.Option("--exit-code", help="Exit with the code of the latest attempt, as `run` does.")
     ] = False,
+    verbose: Verbose = False,
     world: WorldOption = None,
     context: Context = None,
     kubeconfig: Kubeconfig = None,
@@ -263,6 +277,7 @@ def report(
         compare_with=compare_with,
         # A CI gate must not pass on the verdict of an older run.
         skip_refused=not exit_code,
+        verbose=verbose,
     )
     if exit_code:
         raise typer.Exit(code)
@@ -277,6 +292,7 @@ def judge(
         ),
     ] = None,
     output: OutputOfRun = Output.table,
+    verbose: Verbose = False,
 ) -> None:
     """Judge a run from its files: exit code 0 Pass, 1 Fail, 2 Inconclusive.
 
@@ -285,7 +301,7 @@ def judge(
     """
     from faultlab_cli.runs.judging import judge_folder
 
-    raise typer.Exit(judge_folder(folder, time_limit, output))
+    raise typer.Exit(judge_folder(folder, time_limit, output, verbose=verbose))
 
 
 def check(

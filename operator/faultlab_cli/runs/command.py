@@ -15,6 +15,7 @@ from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.artifacts import default_folder
 from faultlab_cli.runs.ci import Papers, SeriesPapers
+from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.runs.runner import Place, Run, world_for
 from faultlab_cli.runs.series import run_series
 
@@ -32,6 +33,9 @@ class RunCommand:
     compare_with: str | None
     keep: bool
     open_page: bool | None
+    verbose: bool = False
+    next_steps: Sequence[NextStep] = ()
+    """Advice to add to the last screen of each run."""
 
     def execute(self) -> int:
         """Returns the exit code. Raises CliError."""
@@ -59,17 +63,19 @@ class RunCommand:
                 raise CliError("a simulation leaves nothing running: leave --keep or --world simulation out")
             variant.document["spec"] = {**(variant.document.get("spec") or {}), "cleanup": "never"}
         if self.compare_with is None:
-            return self._run_in_a_world(name, variant, out)
+            return self._conclude(self._run_in_a_world(name, variant, out))
 
         from faultlab_cli.runs.comparison import compare, earlier_run
 
         before = earlier_run(self.compare_with, name, out)
-        out = out or default_folder(name, datetime.now())
-        code = self._run_in_a_world(name, variant, out)
-        compare(before, out, self.console)
-        return code
+        outcome = self._run_in_a_world(name, variant, out)
+        try:
+            compare(before, outcome.folder, self.console)
+        finally:  # The verdict holds even if the earlier run cannot be read.
+            self._conclude(outcome)
+        return outcome.exit_code
 
-    def _run_in_a_world(self, name: str, variant: Variant, out: Path | None) -> int:
+    def _run_in_a_world(self, name: str, variant: Variant, out: Path | None) -> Outcome:
         with self.papers.of(name), self._world_for([variant]) as run:
             return run(variant.document, out, self.papers)
 
@@ -88,9 +94,15 @@ class RunCommand:
         variants = all_variants(scenario, self.request)
         out = self.out or default_folder(scenario["metadata"]["name"], datetime.now())
         with self._world_for(variants) as run:
-            results = run_each(variants, run, out, self.console)
+            results = run_each(variants, run, self._conclude, out, self.console)
         return compare_all(
-            variants, results, out, self.console, open_page=self.open_page, output=self.papers.printed
+            variants,
+            results,
+            out,
+            self.console,
+            open_page=self.open_page,
+            output=self.papers.printed,
+            simulated=self.place.is_simulation,
         )
 
     def _run_several(self, scenarios: Sequence[Document]) -> int:
@@ -113,9 +125,17 @@ class RunCommand:
             variant = as_requested(by_name[name], replace(self.request, only=name))
             self._announce(variant)
             with self._world_for([variant]) as run:
-                return run(variant.document, folder, papers)
+                outcome = run(variant.document, folder, papers)
+            return self._conclude(outcome)
 
-        return run_series(papers, run_named, self.out, self.console)
+        return run_series(papers, run_named, self.out, self.console, simulated=self.place.is_simulation)
+
+    def _conclude(self, outcome: Outcome) -> int:
+        """Prints a run's last screen, and returns its exit code."""
+        from faultlab_cli.runs.last_screen import print_last_screen
+
+        print_last_screen(self.console, outcome, next_steps=self.next_steps, verbose=self.verbose)
+        return outcome.exit_code
 
     def _announce(self, variant: Variant) -> None:
         if variant.alternative is not None:

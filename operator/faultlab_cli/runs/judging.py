@@ -7,7 +7,8 @@ import msgspec
 from faultlab.history.progress import showing_progress
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs.artifacts import EXIT_CODES
-from faultlab_cli.runs.summary import print_verdict
+from faultlab_cli.runs.last_screen import print_last_screen
+from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.terminal.console import PipedConsole
 from faultlab_cli.terminal.documents import Output, show
 from faultlab_operator.judge_run import judge_directory
@@ -16,7 +17,7 @@ from faultlab_operator.runs.limits import check_timeout_s
 from faultlab_operator.runs.record import VERDICT_FILE
 
 
-def judge_folder(folder: Path, time_limit_s: float | None, output: Output) -> int:
+def judge_folder(folder: Path, time_limit_s: float | None, output: Output, *, verbose: bool = False) -> int:
     """Prints the verdict and returns its exit code. Ignores `checkTimeout`, which may have been too short."""
     errors = PipedConsole(stderr=True)
     try:
@@ -29,7 +30,7 @@ def judge_folder(folder: Path, time_limit_s: float | None, output: Output) -> in
     except OSError as error:
         raise CliError(f"{error.filename or folder}: {error.strerror or error}") from error
     if output is Output.table:
-        print_verdict(PipedConsole(), verdict, folder)
+        print_last_screen(PipedConsole(), Outcome(verdict, folder), verbose=verbose)
     else:
         show(msgspec.json.decode(msgspec.json.encode(verdict)), output)
     return EXIT_CODES[verdict.verdict]

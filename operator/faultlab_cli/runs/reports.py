@@ -21,8 +21,9 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.resources.tables import print_columns
 from faultlab_cli.runs import artifacts, ci, comparison
 from faultlab_cli.runs.artifacts import EXIT_CODES, HISTORY_FILE, REPORT_FILE, VERDICT_FILE
+from faultlab_cli.runs.last_screen import print_last_screen
+from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.run import SCENARIOS
-from faultlab_cli.runs.summary import print_verdict
 from faultlab_cli.terminal.browser import browser_at_hand
 from faultlab_cli.terminal.documents import Output, show
 from faultlab_operator.common.formatting import byte_size, milliseconds
@@ -61,6 +62,7 @@ def fetch(
     page_of: Callable[[str], str | None] = lambda _: None,
     compare_with: str | None = None,
     skip_refused: bool = True,
+    verbose: bool = False,
 ) -> int:
     """Fetches the files of a run (default: the last of this name that is over), prints its verdict and
     opens its report, where there is a browser (`open_page` None) or in any case (True).
@@ -84,14 +86,15 @@ def fetch(
         papers.write_failure(name, message)
         console.print(f"  files    {folder}", soft_wrap=True)
         return NO_VERDICT
-    print_verdict(console, verdict, folder)
-    papers.write(verdict, folder, page_of(run.uid))
-    if before is not None:
-        comparison.compare(before, folder, console, open_page=open_page)
-        return EXIT_CODES[verdict.verdict]
     page = folder / REPORT_FILE
-    if page.exists() and (browser_at_hand() if open_page is None else open_page):
-        _open(page, console)
+    try:
+        papers.write(verdict, folder, page_of(run.uid))
+        if before is not None:
+            comparison.compare(before, folder, console, open_page=open_page)
+        elif page.exists() and (browser_at_hand() if open_page is None else open_page):
+            _open(page, console)
+    finally:
+        print_last_screen(console, Outcome(verdict, folder), verbose=verbose)
     return EXIT_CODES[verdict.verdict]
 
 

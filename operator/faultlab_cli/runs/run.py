@@ -27,6 +27,7 @@ from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import artifacts, ci
 from faultlab_cli.runs.artifacts import EXIT_CODES
 from faultlab_cli.runs.live import EventLog, LiveScreen, print_title
+from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.terminal.browser import browser_at_hand, open_beside
 from faultlab_operator.common.masking import Secrets
 
@@ -310,8 +311,8 @@ def run_scenario(
     operator: OperatorPod | None = None,
     papers: ci.Papers = ci.NONE,
     open_page: bool | None = False,
-) -> int:
-    """The whole command; returns the exit code. On Ctrl-C the scenario is deleted before it propagates."""
+) -> Outcome:
+    """Runs the scenario and writes its files. On Ctrl-C the scenario is deleted before it propagates."""
     operator = operator or OperatorPod(kube)
     run = RunningScenario(kube, operator, scenario, namespace, console, open_page=open_page)
     check_folder(out or artifacts.default_folder(run.name, datetime.now()))
@@ -323,12 +324,9 @@ def run_scenario(
     except KeyboardInterrupt:
         run.abandon()
         raise
-    from faultlab_cli.runs.summary import print_verdict
-
     page = None if kube.ends_with_us() else run.page()
-    print_verdict(console, verdict, target, page=page)
     papers.write(verdict, target, page)
-    return EXIT_CODES[verdict.verdict]
+    return Outcome(verdict, target, page)
 
 
 def _timeout_s(scenario: dict[str, Any]) -> float:

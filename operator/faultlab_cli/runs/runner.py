@@ -15,11 +15,12 @@ from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE, RunWorld, World
 from faultlab_cli.runs import ci
+from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.run import namespace_for, run_scenario
 from faultlab_operator.common.masking import placeholder_problem
 
-Run = Callable[[Document, Path | None, ci.Papers], int]
-"""Runs a scenario into a folder, prints its verdict and returns the exit code. Raises CliError."""
+Run = Callable[[Document, Path | None, ci.Papers], Outcome]
+"""Runs a scenario into a folder. The caller prints its last screen. Raises CliError."""
 
 
 @dataclass(frozen=True)
@@ -75,7 +76,7 @@ def world_for(
     if place.is_simulation:
         from faultlab_cli.simulated.run import simulate_scenario
 
-        def simulate(scenario: Document, out: Path | None, papers: ci.Papers) -> int:
+        def simulate(scenario: Document, out: Path | None, papers: ci.Papers) -> Outcome:
             return simulate_scenario(
                 scenario, namespace=place.namespace, out=out, seed=place.seed, console=console, papers=papers
             )
@@ -92,10 +93,10 @@ def world_for(
             for scenario in scenarios:
                 prefetch(scenario, console)
 
-        def run(scenario: Document, out: Path | None, papers: ci.Papers) -> int:
+        def run(scenario: Document, out: Path | None, papers: ci.Papers) -> Outcome:
             nonlocal open_page
             namespace = namespace_for(scenario, place.namespace, kube.namespace)
-            code = run_scenario(
+            outcome = run_scenario(
                 kube,
                 scenario,
                 namespace=namespace,
@@ -109,7 +110,7 @@ def world_for(
             if keep:
                 where = "" if namespace == kube.namespace else f" -n {shlex.quote(namespace)}"
                 _keep(scenario, where + kube.options, console, is_embedded=place.is_embedded)
-            return code
+            return outcome
 
         yield run
 

@@ -1,34 +1,55 @@
 """A file with several Scenarios: they run one after the other, and the worst verdict is the exit code."""
 
+from collections import Counter
 from collections.abc import Callable, Collection
 from pathlib import Path
 
 from faultlab_cli.runs.artifacts import EXIT_CODES
 from faultlab_cli.runs.ci import SeriesPapers
 from faultlab_cli.terminal.plain import Printer
+from faultlab_operator.common.formatting import counted, names
+
+_VERBS = {"Pass": "passed", "Fail": "failed", "Inconclusive": "proved nothing"}
 
 
 def run_series(
-    papers: SeriesPapers, run_one: Callable[[str, Path | None], int], out: Path | None, console: Printer
+    papers: SeriesPapers,
+    run_one: Callable[[str, Path | None], int],
+    out: Path | None,
+    console: Printer,
+    *,
+    simulated: bool = False,
 ) -> int:
     """Runs each scenario by its name into its folder, and returns the exit code.
 
     A scenario that cannot run ends the series. Raises CliError.
     """
-    names = papers.scenarios
+    scenarios = papers.scenarios
     codes: dict[str, int] = {}
     try:
         with papers.of_all():
-            for number, name in enumerate(names, 1):
-                console.print(f"\nScenario {number} of {len(names)}: {name}", highlight=False)
+            for number, name in enumerate(scenarios, 1):
+                console.print(f"\nScenario {number} of {len(scenarios)}: {name}", highlight=False)
                 with papers.of(name):
                     codes[name] = run_one(name, out and out / name)
     finally:
         verdicts = {code: verdict for verdict, code in EXIT_CODES.items()}
-        lines = (f"  {verdicts.get(codes.get(name, -1), 'no verdict'):12}  {name}" for name in names)
+        lines = (f"  {verdicts.get(codes.get(name, -1), 'no verdict'):12}  {name}" for name in scenarios)
         if codes:
             console.print("\n".join(["\nAll scenarios:", *lines]), highlight=False)
+    console.print(f"\n{describe_worst(codes.values(), 'scenario', simulated=simulated)}", highlight=False)
     return worst(codes.values())
+
+
+def describe_worst(codes: Collection[int], noun: str, *, simulated: bool) -> str:
+    """Returns the last line of several runs, such as `FAIL  Of 3 scenarios, 2 passed and 1 failed.`"""
+    verdict = next(verdict for verdict, code in EXIT_CODES.items() if code == worst(codes))
+    counts = Counter(codes)
+    clauses = [
+        f"{counts[EXIT_CODES[name]]} {verb}" for name, verb in _VERBS.items() if counts[EXIT_CODES[name]]
+    ]
+    where = " (simulated)" if simulated else ""
+    return f"{verdict.upper()}{where}  Of {counted(len(codes), noun)}, {names(clauses)}."
 
 
 def worst(codes: Collection[int]) -> int:

@@ -20,10 +20,10 @@ from faultlab_cli.cluster.kube import Document
 from faultlab_cli.errors import CliError
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import ci
-from faultlab_cli.runs.artifacts import EXIT_CODES, default_folder, verdict_in
+from faultlab_cli.runs.artifacts import default_folder, verdict_in
 from faultlab_cli.runs.live import EventLog, print_title
+from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.run import namespace_for
-from faultlab_cli.runs.summary import print_verdict
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.world import SimulatedWorld, only_cluster
 from faultlab_operator.children.validation_messages import model_problem
@@ -66,8 +66,8 @@ def simulate_scenario(
     seed: int | None,
     console: Console,
     papers: ci.Papers = ci.NONE,
-) -> int:
-    """The whole command; returns the exit code. Its files are the same as in the other worlds."""
+) -> Outcome:
+    """Simulates the scenario, and writes the same files as a run in another world."""
     scenario = _admitted(document, namespace_for(document, namespace, DEFAULT_NAMESPACE))
     chosen = seed if seed is not None else scenario.spec.seed
     chosen = DEFAULT_SEED if chosen is None else chosen
@@ -91,9 +91,8 @@ def simulate_scenario(
     if verdict is None:
         reasons = "; ".join(progress.reasons) or "no reason was given"
         raise CliError(f"no verdict: {reasons}\nTo judge it again: faultlab judge {shlex.quote(str(target))}")
-    print_verdict(console, verdict, target)
     papers.write(verdict, target)
-    return EXIT_CODES[verdict.verdict]
+    return Outcome(verdict, target)
 
 
 async def _drive(world: SimulatedWorld) -> tuple[float, Progress]:

@@ -8,21 +8,26 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import msgspec
 import pytest
 import yaml
 from typer.testing import CliRunner, Result
 
+from faultlab.contract.run import VerdictDocument
 from faultlab_cli.alternatives.series import all_variants
 from faultlab_cli.alternatives.variants import Request, alternatives_of, as_requested
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
+from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.simulated.admission import Admission
 from faultlab_operator.judge.lesson.remedies import remedies
 from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.scenario.dry_run import unsupported_expectations
 from faultlab_operator.scenario.manifests import everything
 from faultlab_operator.scenario.resource import Scenario
+
+from tests.unit.cli.runs.test_run import VERDICT
 
 LIBRARY: dict[str, Any] = {
     name: Request(Path(name)).load()[0] for name in SCENARIOS.names() if "anomaly:" in SCENARIOS.text(name)
@@ -209,6 +214,7 @@ def test_all_run_into_folders_of_their_own_and_false_advice_fails() -> None:
     result = simulate(str(file), "--alternatives", "--out", "out", "-o", "json")
 
     assert result.exit_code == 1, result.output
+    assert result.stderr.splitlines()[-1].startswith("FAIL (simulated)  Of ")
     compared = json.loads(result.stdout)
     assert [(each["label"], Path(each["folder"]).name, each["verdict"]) for each in compared["runs"]] == [
         ("As written", "1-as-written", "Pass"),
@@ -232,12 +238,13 @@ def world(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
     """Stands in for the embedded world. Each run takes the next of `outcomes`: a code, or what it raises."""
     seen = SimpleNamespace(outcomes=[], cleanups=[], persists=False)
 
-    def run(_kube: object, scenario: dict[str, Any], **_: object) -> int:
+    def run(_kube: object, scenario: dict[str, Any], **_: object) -> Outcome:
         seen.cleanups.append(scenario["spec"].get("cleanup"))
         outcome = seen.outcomes.pop(0)
         if isinstance(outcome, BaseException):
             raise outcome
-        return int(outcome)
+        verdict = msgspec.convert(VERDICT | {"verdict": ("Pass", "Fail")[outcome]}, VerdictDocument)
+        return Outcome(verdict, Path("results"))
 
     kube = SimpleNamespace(namespace="faultlab", options="")
     monkeypatch.setattr("faultlab_cli.cluster.contexts.held", lambda *_: contextlib.nullcontext(kube))
@@ -249,10 +256,14 @@ def world(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
 
 def test_keep_leaves_systems_and_world_and_says_how_to_reach_and_end_them(world: SimpleNamespace) -> None:
     world.outcomes = [1]
-    result = CliRunner().invoke(app, ["run", str(written("a.yaml")), "--keep", "-n", "mine"])
+    result = CliRunner().invoke(
+        app, ["run", str(written("a.yaml")), "--keep", "-n", "mine", "--next-step", "Rest."]
+    )
     assert (result.exit_code, world.cleanups, world.persists) == (1, ["never"], True)
     for command in ("connect demo -n mine", "delete scenario stale -n mine", "down"):
         assert f"  faultlab {command}  " in result.stdout
+    assert "  Next    Rest.\n" in result.stdout
+    assert result.stdout.splitlines()[-1].startswith(" FAIL ")
 
 
 @pytest.mark.parametrize(

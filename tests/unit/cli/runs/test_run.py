@@ -13,6 +13,7 @@ from rich.console import Console
 from faultlab_cli.cluster.kube import Kube
 from faultlab_cli.errors import CliError
 from faultlab_cli.runs import run as module
+from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.run import run_scenario
 from faultlab_cli.terminal.browser import open_beside
 
@@ -98,7 +99,9 @@ class Lab:
     def run(self, out: Path, kube: Kube | None = None, **options: Any) -> int:
         console = Console(file=self.screen, width=200, force_terminal=False)
         kube = kube or self.cluster.kube()
-        return run_scenario(kube, SCENARIO, namespace="ns", out=out, console=console, **options)
+        outcome = run_scenario(kube, SCENARIO, namespace="ns", out=out, console=console, **options)
+        print_last_screen(console, outcome)
+        return outcome.exit_code
 
 
 @pytest.fixture

@@ -19,9 +19,16 @@ def errors_by_suite(file: str) -> dict[str, str]:
     return {suite.get("name"): suite.get("errors") for suite in ElementTree.parse(file).getroot()}
 
 
-@pytest.mark.parametrize(("codes", "worst"), [((0, 0, 0), 0), ((0, 2, 0), 2), ((2, 1, 0), 1)])
+@pytest.mark.parametrize(
+    ("codes", "worst", "last_line"),
+    [
+        ((0, 0, 0), 0, "PASS  Of 3 scenarios, 3 passed."),
+        ((0, 2, 0), 2, "INCONCLUSIVE  Of 3 scenarios, 2 passed and 1 proved nothing."),
+        ((2, 1, 0), 1, "FAIL  Of 3 scenarios, 1 passed, 1 failed and 1 proved nothing."),
+    ],
+)
 def test_every_scenario_runs_and_the_worst_is_the_exit_code(
-    codes: tuple[int, ...], worst: int, capsys: pytest.CaptureFixture[str]
+    codes: tuple[int, ...], worst: int, last_line: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     folders = []
 
@@ -31,7 +38,7 @@ def test_every_scenario_runs_and_the_worst_is_the_exit_code(
 
     assert run_series(SeriesPapers(scenarios=("a", "b", "c")), run_one, Path("r"), Plain()) == worst
     assert folders == ["r/a", "r/b", "r/c"]
-    assert capsys.readouterr().out.endswith("Pass          c\n")
+    assert capsys.readouterr().out.endswith(f"Pass          c\n\n{last_line}\n")
 
 
 @pytest.mark.slow

@@ -1,0 +1,230 @@
+"""The last screen of a run: what happened, the checks, what to do next, the report, and the verdict.
+
+It has at most `MAX_LINES` lines, and the verdict is on the last. Callers must print nothing after it. To add
+advice, pass `next_steps` to `print_last_screen`.
+"""
+
+import shlex
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from enum import IntEnum, auto
+from typing import Final
+
+from rich.console import Console
+from rich.text import Text
+
+from faultlab.contract.lesson import Lesson
+from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab_cli.runs.artifacts import REPORT_FILE
+from faultlab_cli.runs.outcome import NextStep, Outcome
+from faultlab_cli.runs.summary import MARKS, print_verdict
+from faultlab_cli.runs.verdict_line import verdict_line
+from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
+from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.common.presentation import CheckState, check_state
+from faultlab_operator.judge.declared import declaration
+from faultlab_operator.judge.doubts import ABORTED, DOUBTS, INTERRUPTED
+from faultlab_operator.judge.lesson.happened import failures
+from faultlab_operator.judge.lesson.stored import lesson_of
+from faultlab_operator.judge.released import upgraded
+
+MAX_LINES: Final = 20
+MAX_COLUMNS: Final = 100
+MAX_LEADING_CHECKS: Final = 3
+"""How many failed or undecided checks, or anomalies, get room for a long message before other things do."""
+MAX_REASON_LINES: Final = 5
+"""A reason of up to so many lines is never cut."""
+LABEL_WIDTH: Final = 10
+CHECK_KINDS: Final[dict[CheckState, str]] = {
+    "fail": "failed check",
+    "unknown": "undecided check",
+    "shown": "other check",
+    "prevented": "passed check",
+    "pass": "passed check",
+}
+"""The noun for each state of a check, in the order in which checks are listed."""
+
+
+class _Priority(IntEnum):
+    REPORT = auto()
+    FIRST_REASON = auto()
+    FIRST_STEP = auto()
+    LEADING_CHECK = auto()
+    CAUSE = auto()
+    WARNING = auto()
+    FURTHER_PROBLEM = auto()
+    FURTHER_STEP = auto()
+    PASSED_CHECK = auto()
+    REMARK = auto()
+    INVARIANT = auto()
+    TITLE = auto()
+
+
+def print_last_screen(
+    console: Console, outcome: Outcome, *, next_steps: Sequence[NextStep] = (), verbose: bool = False
+) -> None:
+    """Prints the end of a run. `next_steps` come before the advice that follows from the verdict.
+
+    With `verbose`, the whole story, the tables and the evidence replace the short account.
+    """
+    verdict = upgraded(outcome.verdict)
+    lesson = lesson_of(verdict)
+    # A pipe has no width of its own.
+    width = min(console.width, MAX_COLUMNS) if console.is_terminal else MAX_COLUMNS
+    if verbose:
+        print_verdict(console, verdict, outcome.folder, outcome.page)
+        sections = [[*_remedies(verdict, width), *_steps(next_steps)]]
+    else:
+        sections = [list(_story(verdict, lesson)), list(_checks(verdict, width))]
+        sections.append(_ending(outcome, verdict, lesson, next_steps, width))
+    for line in (*_lay_out(sections, console, width), verdict_line(verdict, lesson, width)):
+        console.print(line, soft_wrap=True)
+
+
+def _lay_out(sections: Sequence[Sequence[Paragraph]], console: Console, width: int) -> list[Text]:
+    """Returns the lines above the verdict. A blank line precedes each section."""
+    sections = [section for section in sections if section]
+    paragraphs = [paragraph for section in sections for paragraph in section]
+    height = MAX_LINES - 1 - len(sections)
+    fitted = fit_paragraphs(paragraphs, console, width, height)
+    if any(paragraph.kind and paragraph not in fitted for paragraph in paragraphs):
+        fitted = fit_paragraphs(paragraphs, console, width, height - 1)
+    left_out = Counter(
+        paragraph.kind for paragraph in paragraphs if paragraph.kind and paragraph not in fitted
+    )
+
+    lines = []
+    for section in sections:
+        if section is sections[-1] and left_out:
+            lines.append(_describe_left_out(left_out, width))
+        if shown := [line for paragraph in section for line in fitted.get(paragraph, ())]:
+            lines += [Text(), *shown]
+    return lines
+
+
+def _describe_left_out(kinds: Counter[str], width: int) -> Text:
+    listed = names([counted(count, kind) for kind, count in kinds.items()])
+    line = f"  Not shown: {listed}. See the report, or add --verbose."
+    if len(line) > width:
+        line = f"  In the report: {listed}."
+    if len(line) > width:
+        line = f"  {kinds.total()} more checks and remarks are in the report."
+    return Text(line, "dim")
+
+
+def _story(verdict: VerdictDocument, lesson: Lesson) -> Iterator[Paragraph]:
+    indent = Text("  ")
+    yield Paragraph(Text(), lesson.title, _Priority.TITLE, first_share=0, style="bold")
+    if lesson.cause:
+        yield Paragraph(indent, lesson.cause, _Priority.CAUSE, "remark")
+    for remark in lesson.remarks:
+        if remark not in verdict.notes:
+            yield Paragraph(indent, remark, _Priority.REMARK, "remark")
+    for warning in (*verdict.substitutions, *verdict.notes):
+        yield Paragraph(indent, warning, _Priority.WARNING, "note", style="yellow")
+
+
+def _checks(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
+    """Yields the checks as aligned rows, the failed ones first."""
+    states = list(CHECK_KINDS)
+    others = [check for check in verdict.checks if check.result != "fail"]
+    checks = [*failures(verdict.checks), *sorted(others, key=lambda check: states.index(check_state(check)))]
+    check_names = [Text(single_line(check.name), "bold") for check in checks]
+    name_width = min(max((name.cell_len for name in check_names), default=0), width * 2 // 5)
+    for position, (check, name) in enumerate(zip(checks, check_names, strict=True)):
+        state = check_state(check)
+        name.truncate(name_width, overflow="ellipsis", pad=True)
+        label = Text.assemble("  ", MARKS[state], " ", name, "  ")
+        priority = _check_priority(check, position)
+        share = 2 if priority is _Priority.LEADING_CHECK else 1
+        yield Paragraph(label, check.message, priority, CHECK_KINDS[state], share)
+
+
+def _check_priority(check: CheckRecord, position: int) -> _Priority:
+    if check_state(check) != "pass":
+        return _Priority.LEADING_CHECK if position < MAX_LEADING_CHECKS else _Priority.FURTHER_PROBLEM
+    return _Priority.INVARIANT if declaration(check.check).invariant else _Priority.PASSED_CHECK
+
+
+def _ending(
+    outcome: Outcome, verdict: VerdictDocument, lesson: Lesson, next_steps: Sequence[NextStep], width: int
+) -> list[Paragraph]:
+    places = [Paragraph(_label("Report"), "", _Priority.REPORT, verbatim=str(outcome.folder / REPORT_FILE))]
+    if outcome.page:
+        places.insert(0, Paragraph(_label("Page"), "", _Priority.FURTHER_STEP, verbatim=outcome.page))
+    steps = _steps(next_steps, list(_advice(outcome, lesson)))
+    if verdict.verdict == "Inconclusive":
+        return [*places, *_reasons(verdict), *_remedies(verdict, width), *steps]
+    return [*_reasons(verdict), *steps, *places]
+
+
+def _reasons(verdict: VerdictDocument) -> Iterator[Paragraph]:
+    """Yields the doubts about the run. In a Fail they did not decide the verdict."""
+    for position, reason in enumerate(_reasons_beyond_checks(verdict)):
+        if verdict.verdict != "Inconclusive":
+            yield Paragraph(_label("Also"), reason, _Priority.FURTHER_STEP, "reason")
+        elif position == 0:
+            yield Paragraph(_label("Reason"), reason, _Priority.FIRST_REASON, "reason", MAX_REASON_LINES)
+        else:
+            yield Paragraph(_label("Reason"), reason, _Priority.FURTHER_PROBLEM, "reason", MAX_REASON_LINES)
+
+
+def _reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
+    """A verdict's `reasons` also repeat each check that did not pass, which has a row of its own here."""
+    repeats = set()
+    for check in verdict.checks:
+        repeats |= {f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}"}
+    return [reason for reason in dict.fromkeys(verdict.reasons) if reason not in repeats]
+
+
+def _remedies(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
+    """Yields what to change about an Inconclusive run, in the order of its reasons."""
+    if verdict.verdict != "Inconclusive":
+        return
+    doubts = [DOUBTS[name] for name in verdict.doubts if name in DOUBTS]
+    doubts.sort(key=lambda doubt: (doubt is not ABORTED, not doubt.invalidates))
+    remedies = [doubt.remedy for doubt in doubts]
+    undecided = [check.check for check in verdict.checks if check.result == "unknown" and check.check]
+    if undecided and not doubts:
+        remedies.append(f"`faultlab explain {undecided[0]}` says what the check needs; then run it again")
+    if not remedies:  # The verdicts of earlier releases do not name their doubts.
+        remedies.append(INTERRUPTED.remedy)
+    # Many reasons end with their remedy. One line is allowed for what wrapping wastes.
+    max_length = (MAX_REASON_LINES - 1) * (width - LABEL_WIDTH)
+    uncut_reasons = [reason for reason in verdict.reasons if len(reason) <= max_length]
+    for position, remedy in enumerate(dict.fromkeys(remedies)):
+        if any(remedy in reason for reason in uncut_reasons):
+            continue
+        priority = _Priority.FURTHER_STEP if position else _Priority.FIRST_REASON
+        yield Paragraph(_label("Remedy"), remedy, priority, "suggestion", first_share=3)
+
+
+def _advice(outcome: Outcome, lesson: Lesson) -> Iterator[NextStep]:
+    """Yields the steps that follow from a Pass or a Fail."""
+    verdict = outcome.verdict
+    if verdict.verdict == "Inconclusive":
+        return
+    if verdict.verdict == "Fail" and (verdict.settings or {}).get("nemesis"):
+        replay = shlex.quote(str(outcome.folder / "replay.yaml"))
+        yield NextStep("Replay the same faults:", f"faultlab run {replay}")
+    elif verdict.verdict == "Fail":
+        yield NextStep("Open the report for the evidence and the timeline, or add --verbose.")
+    for remedy in lesson.remedies:
+        yield NextStep(f"{remedy.title}:", remedy.command)
+    if lesson.no_remedy:
+        yield NextStep(lesson.no_remedy)
+    if verdict.verdict == "Pass" and not (lesson.remedies or lesson.no_remedy):
+        yield NextStep("Open the report for the whole story, or pick another scenario:", "faultlab scenarios")
+
+
+def _steps(given: Sequence[NextStep], advice: Sequence[NextStep] = ()) -> list[Paragraph]:
+    paragraphs = []
+    for position, step in enumerate((*given, *advice)):
+        priority = _Priority.FIRST_STEP if position <= len(given) else _Priority.FURTHER_STEP
+        paragraphs.append(Paragraph(_label("Next"), step.text, priority, "suggestion", 3, step.command))
+    return paragraphs
+
+
+def _label(word: str) -> Text:
+    return Text(f"  {word}".ljust(LABEL_WIDTH), "bold")

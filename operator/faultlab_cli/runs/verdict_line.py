@@ -1,0 +1,51 @@
+"""The last line of `faultlab run`: the verdict, and what it means."""
+
+from rich.text import Text
+
+from faultlab.contract.lesson import Lesson
+from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab_cli.runs.summary import badge
+from faultlab_cli.terminal.escaping import single_line
+from faultlab_operator.common.formatting import counted, names
+from faultlab_operator.judge.declared import declaration
+from faultlab_operator.judge.lesson.happened import failures, occurred
+
+
+def verdict_line(verdict: VerdictDocument, lesson: Lesson, width: int) -> Text:
+    """Returns one line of at most `width` columns. Numbers are left to the checks' own rows."""
+    start = badge(verdict, lesson)
+    start.append(" (simulated) " if verdict.world == "simulation" else " ")
+    meaning, details = _meaning(verdict, lesson)
+    line = Text.assemble(start, (f"{meaning}.", "bold"))
+    if details:
+        listed = single_line("; ".join(dict.fromkeys(details)))
+        detailed = Text.assemble(start, (f"{meaning}: {listed}.", "bold"))
+        if detailed.cell_len <= width:
+            return detailed
+    line.truncate(width, overflow="ellipsis")
+    return line
+
+
+def _meaning(verdict: VerdictDocument, lesson: Lesson) -> tuple[str, list[str]]:
+    """Returns a sentence without its full stop, and clauses that may follow if there is room."""
+    checks = verdict.checks
+    match lesson.tone:
+        case "shown":
+            shown = [declaration(check.check).violated for check in checks if occurred(check)]
+            return "The expected anomaly occurred", shown
+        case "prevented":
+            settings = [f"with {check.prevented_by}" for check in checks if check.prevented_by]
+            return "The anomaly was prevented", settings
+        case "broken":
+            failed = failures(checks)
+            return f"{len(failed)} of {counted(len(checks), 'check')} failed", list(map(_describe, failed))
+        case "unproven":
+            undecided = [check.name for check in checks if check.result == "unknown"]
+            details = [f"{names(undecided)} could not be decided"] if undecided and not verdict.doubts else []
+            return "This run proves nothing either way", details
+        case "held":
+            return ("The check passed" if len(checks) == 1 else f"All {len(checks)} checks passed"), []
+
+
+def _describe(failed: CheckRecord) -> str:
+    return "the expected anomaly did not occur" if failed.anomaly else declaration(failed.check).violated

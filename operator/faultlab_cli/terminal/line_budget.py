@@ -1,0 +1,86 @@
+"""Fits labelled paragraphs into a fixed number of terminal lines, the most important first."""
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from math import ceil
+
+from rich.console import Console
+from rich.text import Text
+
+from faultlab_cli.terminal.escaping import escape_controls
+
+_SPACE_BEFORE_UNIT = re.compile(r"(?<=\d) (?=m?s\b)")
+_GLUE = "\ue000"
+"""Stands for a space at which no line may break. rich would break at a no-break space."""
+
+
+@dataclass(frozen=True, eq=False)
+class Paragraph:
+    label: Text
+    """Starts the first line. Further lines are indented by its width."""
+    text: str
+    priority: int
+    """Paragraphs with a lower number get their lines first."""
+    kind: str = ""
+    """A noun to count the paragraph by if it is left out, such as `passed check`."""
+    first_share: int = 2
+    """The most lines that it gets before less important paragraphs get theirs. With 0 it gets only what
+    they leave."""
+    verbatim: str = ""
+    """A path or a command that follows the text. It is never broken or cut, so that it can be copied."""
+    style: str = ""
+
+
+def fit_paragraphs(
+    paragraphs: Sequence[Paragraph], console: Console, width: int, height: int
+) -> dict[Paragraph, list[Text]]:
+    """Returns the lines of each paragraph that fits. A paragraph that fits in part ends with an ellipsis.
+
+    Print the lines with `soft_wrap`. Only verbatim text can be wider than `width`; it counts as the number
+    of lines into which a terminal folds it.
+    """
+    by_priority = sorted(paragraphs, key=lambda paragraph: paragraph.priority)
+    wrapped = {paragraph: _wrap(paragraph, console, width) for paragraph in by_priority}
+    shares: dict[Paragraph, int] = {}
+    free = height
+    for paragraph, lines in wrapped.items():
+        if paragraph.verbatim:
+            share = len(lines)
+            cost = sum(ceil(line.cell_len / width) for line in lines)
+        else:
+            share = cost = min(len(lines), paragraph.first_share)
+        if cost <= free:
+            shares[paragraph] = share
+            free -= cost
+
+    fitted = {}
+    for paragraph, share in shares.items():
+        lines = wrapped[paragraph]
+        extra = min(len(lines) - share, free)
+        if share + extra == 0:
+            continue
+        free -= extra
+        fitted[paragraph] = lines[: share + extra]
+        if share + extra < len(lines):
+            last_line = fitted[paragraph][-1]
+            last_line.truncate(width - 2)
+            last_line.append(" …")
+    return fitted
+
+
+def _wrap(paragraph: Paragraph, console: Console, width: int) -> list[Text]:
+    indent = paragraph.label.cell_len
+    room = max(width - indent, 1)
+    words = escape_controls(" ".join(paragraph.text.split()))
+    text = Text(_SPACE_BEFORE_UNIT.sub(_GLUE, words), paragraph.style)
+    lines = list(text.wrap(console, room, overflow="fold")) if text else []
+    for line in lines:
+        line.plain = line.plain.replace(_GLUE, " ").rstrip()
+    if paragraph.verbatim:
+        verbatim = Text(escape_controls(paragraph.verbatim), "cyan")
+        if lines and lines[-1].cell_len + 1 + verbatim.cell_len <= room:
+            verbatim = Text(" ").join([lines.pop(), verbatim])
+        lines.append(verbatim)
+    first, *rest = lines or [Text()]
+    return [Text.assemble(paragraph.label, first), *(Text.assemble(" " * indent, line) for line in rest)]

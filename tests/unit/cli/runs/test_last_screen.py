@@ -1,0 +1,138 @@
+"""The last screen of a run is short, and ends with the verdict, whatever the run has to say."""
+
+import io
+import re
+from collections.abc import Sequence
+from math import ceil
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+from rich.cells import cell_len
+
+from faultlab.contract.lesson import Lesson, Remedy
+from faultlab.contract.run import CheckRecord, VerdictDocument
+from faultlab_cli.runs.last_screen import print_last_screen
+from faultlab_cli.runs.outcome import NextStep, Outcome
+from faultlab_cli.terminal.console import PipedConsole
+from faultlab_operator.judge.doubts import DOUBTS, LOAD_STOOD_STILL, SLOW_WARM_UP
+from faultlab_operator.judge.lesson.happened import happened, tone
+
+from tests.unit.cli.runs.test_run import VERDICT
+
+FOLDER = Path("results/demo-20260101-100000")
+LONG = "A sentence of some length that goes on about 1,500 ms and 東京. " * 12
+
+
+def check(name: str, result: Any = "pass", message: str = "a message", **fields: Any) -> CheckRecord:
+    return CheckRecord(name, result, 0, 0.0, message, **{"check": name, **fields})
+
+
+def verdict_of(
+    word: Any, checks: Sequence[CheckRecord], lesson: dict[str, Any] | None = None, **fields: Any
+) -> VerdictDocument:
+    return msgspec.structs.replace(
+        msgspec.convert(VERDICT, VerdictDocument),
+        verdict=word,
+        checks=tuple(checks),
+        lesson=Lesson("A title", tone(word, checks), happened(word, checks), **(lesson or {})),
+        **fields,
+    )
+
+
+def screen(verdict: VerdictDocument, folder: Path = FOLDER, columns: int = 0, **options: Any) -> list[str]:
+    """Returns the lines on a terminal with so many columns, or in a pipe."""
+    out = io.StringIO()
+    console = PipedConsole(file=out, width=columns or 80, force_terminal=bool(columns), color_system=None)
+    print_last_screen(console, Outcome(verdict, folder), **options)
+    return out.getvalue().splitlines()
+
+
+def crowded(word: str, result: str, **check_fields: Any) -> VerdictDocument:
+    """Returns a verdict with too much of everything."""
+    checks = [check(f"passed{number}", message=LONG) for number in range(8)]
+    checks += [check(f"{'long name ' * 9}{number}", result, LONG, **check_fields) for number in range(15)]
+    remedies = tuple(Remedy(LONG, f"faultlab run demo{' --set a=b' * 15}") for _ in range(5))
+    doubts = tuple(DOUBTS) if word != "Pass" else ()
+    return verdict_of(
+        word,
+        checks,
+        {"cause": LONG, "remarks": (LONG, "two\nlines"), "remedies": remedies},
+        doubts=doubts,
+        reasons=tuple(f"{name}: {LONG}" for name in doubts),
+        notes=(f"A note. {LONG}",) * 4,
+    )
+
+
+@pytest.mark.parametrize("columns", [0, 60, 100, 200])
+@pytest.mark.parametrize("folder", [FOLDER, Path("/a long folder" * 12)], ids=["short", "long"])
+@pytest.mark.parametrize(
+    ("verdict", "last_line"),
+    [
+        (crowded("Pass", "pass"), " PASS  All 23 checks passed."),
+        (crowded("Pass", "pass", anomaly="staleRead"), " PASS  The expected anomaly occurred."),
+        (
+            crowded("Pass", "pass", anomaly="staleRead", prevented_by=LONG),
+            " PASS  The anomaly was prevented.",
+        ),
+        (crowded("Fail", "fail"), " FAIL  15 of 23 checks failed."),
+        (crowded("Inconclusive", "unknown"), " INCONCLUSIVE  This run proves nothing either way."),
+    ],
+    ids=["held", "shown", "prevented", "broken", "unproven"],
+)
+def test_a_crowded_verdict_fits_and_says_what_was_left_out(
+    verdict: VerdictDocument, last_line: str, folder: Path, columns: int
+) -> None:
+    lines, width = screen(verdict, folder, columns), min(columns or 100, 100)
+    assert sum(ceil(cell_len(line) / width) or 1 for line in lines) <= 20
+    assert all(str(folder) in line or "faultlab run" in line for line in lines if cell_len(line) > width)
+    assert lines[-1] == last_line
+    assert f"  Report  {folder}/report.html" in lines
+    assert any(re.search(r"\d+ .*check.* the report|In the report: .*\d+ ", line) for line in lines)
+    if verdict.verdict == "Inconclusive":
+        assert {"  Reason  ", "  Remedy  "} <= {line[:10] for line in lines}
+
+
+def test_checks_are_aligned_and_wrapped_with_the_failed_ones_first() -> None:
+    message = f"{'word ' * 15}took 1,500 ms"
+    checks = [check("failover"), check("linearizable", "fail", message), check("converged", "unknown")]
+    lines = screen(verdict_of("Fail", checks, reasons=(f"linearizable: {message}",)))
+    assert lines[3:7] == [
+        f"  ✘ linearizable  {'word ' * 15}took",
+        "                  1,500 ms",
+        "  ? converged     a message",
+        "  ✔ failover      a message",
+    ]
+    assert "\n".join(lines).count("1,500") == 1
+    assert lines[-1].startswith(" FAIL  1 of 3 checks failed: ")
+
+
+def test_an_inconclusive_run_ends_with_its_reason_and_its_remedy() -> None:
+    reason = SLOW_WARM_UP.about(rate=118, minimum=200).text
+    lines = screen(verdict_of("Inconclusive", [check("failover")], reasons=(reason,), doubts=("slowWarmUp",)))
+    ending = " ".join(" ".join(lines[:-1]).split()).partition("report.html ")[2]
+    assert ending.startswith(f"Reason {reason}")
+    assert ending.endswith(SLOW_WARM_UP.remedy)
+
+
+def test_a_remedy_that_its_reason_states_is_not_repeated() -> None:
+    reason = LOAD_STOOD_STILL.about(length="2 s", time="5 s").text
+    lines = screen(verdict_of("Inconclusive", [], reasons=(reason,), doubts=("loadStoodStill",)))
+    assert " ".join(" ".join(lines).split()).count(LOAD_STOOD_STILL.remedy) == 1
+
+
+def test_an_undecided_check_has_a_remedy() -> None:
+    lines = screen(verdict_of("Inconclusive", [check("failover", "unknown")]))
+    assert lines[-2].startswith("  Remedy  `faultlab explain failover`")
+    assert lines[-1].endswith(": failover could not be decided.")
+
+
+@pytest.mark.parametrize("verbose", [False, True])
+def test_a_simulated_anomaly_says_both_on_the_last_line_below_the_callers_advice(verbose: bool) -> None:
+    shown = check("anomaly acknowledgedWritesLost", check="acknowledgedWritesKept", anomaly="lost")
+    verdict = verdict_of("Pass", [shown], world="simulation", story=("The whole story.",))
+    lines = screen(verdict, next_steps=[NextStep("For real processes:", "make kind-up")], verbose=verbose)
+    assert lines[-1] == " PASS  (simulated) The expected anomaly occurred: acknowledged writes were lost."
+    assert "  Next    For real processes: make kind-up" in lines
+    assert any("The whole story." in line for line in lines) == verbose
