@@ -17,6 +17,7 @@ from faultlab_cli.lab_manifests import (
     static_pods,
 )
 from faultlab_embedded import world
+from faultlab_embedded.world.home import Home
 
 _HOLD_ATTEMPTS = 3
 _PORT_ATTEMPTS = 3
@@ -106,6 +107,11 @@ def _start_and_hold(stack: ExitStack) -> world.WorldInfo:
 
 def running() -> world.WorldInfo | None:
     return world.status(home())
+
+
+def has_state() -> bool:
+    """Whether the world has stored objects, which it finds again at its next start."""
+    return Home(home()).database.exists()
 
 
 def stop(*, purge: bool) -> bool:

@@ -4,8 +4,11 @@ import os
 import re
 import sys
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
+
+import yaml
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.terminal.escaping import single_line
@@ -29,7 +32,17 @@ SCENARIO_FIELDS: Final = {
     **IDENTITY,
     "spec": {"systems": [{**IDENTITY, "spec": {}}], "load": {"system": {}}, "alternatives": [_ALTERNATIVE]},
 }
-"""The fields that we read before the API server has validated them. It checks everything else."""
+"""The fields that we read before a scenario is validated."""
+
+
+@dataclass(frozen=True)
+class Manifest:
+    """A document, which need not be valid, and where it is written."""
+
+    document: Any
+    source: str
+    node: yaml.Node | None = None
+    """The document's syntax tree, if its lines are known."""
 
 
 def read_manifests(path: str) -> Iterator[Document]:
@@ -41,7 +54,7 @@ def read_manifests(path: str) -> Iterator[Document]:
 
 
 def _manifests(path: str) -> Iterator[Document]:
-    for file in _files(path):
+    for file in files_in(path):
         source = str(file or "standard input")
         for document in read_documents(file):
             if not isinstance(document, dict):
@@ -56,17 +69,35 @@ def _manifests(path: str) -> Iterator[Document]:
 
 def read_documents(file: Path | None) -> list[Any]:
     """The YAML or JSON documents of a file, or of standard input for None. Raises CliError."""
+    return _read(file)[1]
+
+
+def read_file(file: Path | None) -> list[Manifest]:
+    """Like `read_documents`, with the lines that the documents are on."""
+    text, documents = _read(file)
+    return with_lines(documents, text, str(file or "standard input"))
+
+
+def with_lines(documents: list[Any], text: str, source: str) -> list[Manifest]:
+    """Pairs the documents that were parsed from a text with their syntax trees."""
+    nodes = parsing.compose(text)
+    if len(nodes) != len(documents):
+        return [Manifest(document, source) for document in documents]
+    return [Manifest(document, source, node) for document, node in zip(documents, nodes, strict=True)]
+
+
+def _read(file: Path | None) -> tuple[str, list[Any]]:
+    source = str(file or "standard input")
     try:
-        documents = (
-            parsing.read_file(file) if file else parsing.read_stream(sys.stdin.buffer, "standard input")
-        )
+        text = parsing.read_text(file) if file else parsing.decode(sys.stdin.buffer, source)
+        documents = parsing.parse(text, source)
     except InputError as error:
         if is_compose_tag(error) or (file and _COMPOSE_NAME.fullmatch(file.name) and file.is_file()):
-            raise compose_error(str(file or "standard input")) from error
+            raise compose_error(source) from error
         raise CliError(single_line(str(error))) from error
     if any(map(is_compose, documents)):
-        raise compose_error(str(file or "standard input"))
-    return documents
+        raise compose_error(source)
+    return text, documents
 
 
 def refuse_compose(path: str) -> None:
@@ -105,7 +136,8 @@ def check_fields(document: Document, schema: Any, source: str) -> None:
         raise CliError(f"{source}: {error}") from error
 
 
-def _files(path: str) -> list[Path] | list[None]:
+def files_in(path: str) -> list[Path] | list[None]:
+    """The file, or the YAML files of a folder. `-` gives None, which stands for standard input."""
     if path == "-":
         return [None]
     source = Path(path)

@@ -36,25 +36,34 @@ _NOT_SPACE: Final = re.compile(r"\S")
 
 def read_file(path: Path) -> list[Any]:
     """The documents of a file."""
+    return parse(read_text(path), str(path))
+
+
+def read_stream(stream: BinaryIO, source: str) -> list[Any]:
+    """The documents of a stream. `source` names it in errors."""
+    return parse(decode(stream, source), source)
+
+
+def read_text(path: Path) -> str:
+    """The text of a file, within the limit on its size."""
     try:
         with path.open("rb") as stream:
-            return read_stream(stream, str(path))
+            return decode(stream, str(path))
     except OSError as error:
         raise InputError(f"{path}: {error.strerror}") from error
 
 
-def read_stream(stream: BinaryIO, source: str) -> list[Any]:
-    """The documents of a stream in UTF-8 or, as PowerShell writes it, UTF-16. `source` names it in errors."""
+def decode(stream: BinaryIO, source: str) -> str:
+    """The text of a stream in UTF-8 or, as PowerShell writes it, UTF-16."""
     content = stream.read(MAX_BYTES + 1)
     if len(content) > MAX_BYTES:
         raise InputError(f"{source}: {_TOO_LARGE}; split it into several files")
     encoding = "UTF-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "UTF-8"
     try:
-        text = content.decode(encoding)
+        return content.decode(encoding)
     except UnicodeDecodeError as error:
         line = content.count(b"\n", 0, error.start) + 1
         raise InputError(f"{source}, line {line}: not valid {encoding}; save the file as UTF-8") from error
-    return parse(text, source)
 
 
 def parse(text: str, source: str) -> list[Any]:
@@ -63,6 +72,20 @@ def parse(text: str, source: str) -> list[Any]:
     documents = _parse_json(text, source) or _parse_yaml(text, source)
     converter = _JsonConverter(source)
     return [converter.convert(document) for document in documents if document is not None]
+
+
+def compose(text: str) -> list[yaml.Node]:
+    """The syntax trees of the documents that `parse` returned for this text, which know their lines.
+
+    Empty for JSON that is not also YAML.
+    """
+    text = text.lstrip("\ufeff")
+    try:
+        _check_expansion(text, "")
+        nodes = list(yaml.compose_all(text, _Loader))
+    except (yaml.YAMLError, InputError):
+        return []
+    return [node for node in nodes if node.tag != "tag:yaml.org,2002:null"]
 
 
 def parse_value(text: str, source: str) -> Any:

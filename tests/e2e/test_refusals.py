@@ -122,7 +122,12 @@ def test_a_scenario_is_refused_for_what_it_would_create(
         "timeline": [{"at": "1s", "fault": fault}],
         "expect": [{"check": "linearizable"}],
     }
-    assert _apply(world_lab, namespace, tmp_path, _manifest("Scenario", "wrong", spec))[0] == 0
+    code, report = _apply(world_lab, namespace, tmp_path, _manifest("Scenario", "wrong", spec))
+    assert code == 2
+    for expected in ('there is no RaftCluster "nobody"', "replicas must be odd", "triangle"):
+        assert expected in report
+    # kubectl does not check it first, so the operator has to.
+    world_lab.put(namespace, _manifest("Scenario", "wrong", spec))
     message = wait_until(lambda: _refusal(world_lab, namespace, "scenario", "wrong"), "the refusal", 10)
     for expected in ("there is no RaftCluster nobody", "replicas must be odd", "triangle"):
         assert expected in message

@@ -8,36 +8,37 @@ from pathlib import Path
 from rich.console import Console
 from rich.text import Text
 
-from faultlab_cli.alternatives.variants import Request, Variant, alternatives_of, as_requested
+from faultlab_cli.alternatives.variants import Request, Variant, alternatives_of
 from faultlab_cli.errors import CliError
+from faultlab_cli.manifest_files import Manifest
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.comparison import PAGE, compare_lessons
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.runner import Run
 from faultlab_cli.runs.series import describe_worst, worst
-from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.terminal.documents import Output
-from faultlab_operator.overrides import Document
+from faultlab_cli.validation.destination import Destination
+from faultlab_cli.validation.running import check_alternatives
 
 _LONGEST_FOLDER_NAME = 40
 
 
-def all_variants(scenario: Document, request: Request) -> list[Variant]:
-    """The scenario, then its alternatives. Raises CliError for one that is not valid, before any has run."""
-    admission = Admission("default")
-    spec = admission.admit(scenario)["spec"]
-    if not spec.get("alternatives"):
-        advice = spec.get("unpreventable") or "Write them in spec.alternatives, or leave --alternatives out."
+def all_variants(
+    manifest: Manifest, requested: Variant, request: Request, destination: Destination
+) -> list[Variant]:
+    """A valid scenario as it was requested, then its alternatives. Raises CliError for their mistakes."""
+    scenario = manifest.document
+    if not scenario["spec"].get("alternatives"):
+        advice = "Write them in spec.alternatives, or leave --alternatives out."
+        advice = scenario["spec"].get("unpreventable") or advice
         raise CliError(f"{scenario['metadata']['name']} has no alternatives. {advice}")
-    variants = [as_requested(scenario, request), *alternatives_of(scenario, request)]
+    alternatives = alternatives_of(scenario, request)
+    check_alternatives(manifest, alternatives, destination)
+    variants = [requested, *alternatives]
     for variant in variants:
         # The next run needs the names of this one's systems.
         variant.document["spec"]["cleanup"] = "always"
-        try:
-            admission.admit(variant.document)
-        except CliError as error:
-            raise CliError(f"{variant.title}: {error}") from error
     return variants
 
 

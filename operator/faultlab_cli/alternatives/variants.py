@@ -9,6 +9,7 @@ from typing import Final
 from faultlab_cli.alternatives.expectations import expect_of
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS, SUFFIXES
+from faultlab_cli.manifest_files import Manifest, read_file
 from faultlab_cli.runs.overrides import vary
 from faultlab_cli.runs.scenario_file import load_series
 from faultlab_operator.overrides import MAX_PREVENTED_BY, PREVENT_NOTHING, Document, entries_of
@@ -31,8 +32,12 @@ class Request:
     exclude: tuple[str, ...] = ()
     secrets: tuple[str, ...] = ()
     tell: Callable[[str], object] = lambda _: None
-    """Gets the lines that say what is sent with the Locust file or the client."""
+    """Gets warnings, and the lines that say what is sent with the Locust file or the client."""
     client: Path | None = None
+
+    def read(self) -> list[Manifest]:
+        """All documents of the file, unchecked. Raises CliError."""
+        return read_file(SCENARIOS.file(self.given))
 
     def load(self) -> list[Document]:
         """The scenarios as they are written. Raises CliError."""

@@ -1,18 +1,25 @@
-"""Adds suggestions to an API server's errors about unknown fields, and rewords those about types.
+"""Makes an API server's refusal readable: one error on each line, with what may have been meant.
 
 The server names the path alone. The lab's own kinds are known here by their generated CRDs.
 """
 
 import difflib
 import re
-from functools import cache
 from typing import Any, Final
 
-MAX_NAMED: Final = 16
+from faultlab_cli.validation.suggestions import MAX_LISTED, closest
+
 _NOISE: Final = re.compile(
     r", <nil>: Invalid value: null: some validation rules were not checked[^\]]*(?=\])"
 )
 """The server adds it to each error of a type; there is nothing in it to act on."""
+_UNSUPPORTED: Final = re.compile(
+    r'Unsupported value: ("[^"]*"|[^:]*): supported values: ("[^"]*"(?:, "[^"]*")*)'
+)
+_SEVERAL: Final = re.compile(r" is invalid: \[(.*)\]$")
+_NEXT_ERROR: Final = re.compile(
+    r", (?=[\w<][^\s,]*: (?:(?:Invalid|Required|Unsupported|Duplicate) value|Forbidden|Too long|Too many))"
+)
 _KIND: Final = re.compile(r'Kind=(\w+)|(\w+) in version "|^(\w+) \S+ is refused')
 _UNKNOWN: Final = re.compile(
     r'unknown field "([^"]+)"|(?:^|[ :])\.([\w.\[\]]+): field not declared in schema'
@@ -33,7 +40,8 @@ _TO_WRITE: Final = {
 
 def with_fields(message: str) -> str:
     """The message, and for each unknown field of a kind of the lab's what may have been meant."""
-    message = _NOISE.sub("", message)
+    message = _UNSUPPORTED.sub(_unsupported, _NOISE.sub("", message))
+    message = _SEVERAL.sub(_one_per_line, message)
     kind, unknown = _KIND.search(message), _UNKNOWN.findall(message)
     if kind is None:
         return message
@@ -45,13 +53,28 @@ def with_fields(message: str) -> str:
     return "; ".join([message, *(each for each in dict.fromkeys(suggestions) if each)])
 
 
+def _unsupported(found: re.Match[str]) -> str:
+    """Replaces a long list of supported values with the closest one."""
+    choices = re.findall(r'"([^"]*)"', found[2])
+    if meant := closest(found[1].strip('"'), choices):
+        return f"Unsupported value: {found[1]}: did you mean {meant}?"
+    if len(choices) <= MAX_LISTED:
+        return found[0]
+    return f"Unsupported value: {found[1]}: `faultlab explain` lists the {len(choices)} choices"
+
+
+def _one_per_line(found: re.Match[str]) -> str:
+    errors = _NEXT_ERROR.split(found[1])
+    return "\n  ".join([" is invalid:", *errors]) if len(errors) > 1 else found[0]
+
+
 def _what_to_write(kind: str, path: str, expected: str) -> str:
     schema = _schema_at(kind, _steps(path))
     there = sorted(schema.get("properties", {}))
     if expected != "map" or not there:
         return f"{path}: write {_TO_WRITE[expected]}"
     example = ", ".join(f"{name}: ..." for name in schema.get("required") or there[:1])
-    fields = f" (its fields are {', '.join(there)})" if 1 < len(there) <= MAX_NAMED else ""
+    fields = f" (its fields are {', '.join(there)})" if 1 < len(there) <= MAX_LISTED else ""
     return f"{path}: write an object, such as {{{example}}}{fields}"
 
 
@@ -66,21 +89,14 @@ def _instead(kind: str, path: str) -> str:
     close = difflib.get_close_matches(wanted, there, n=2)
     if close:
         return f"did you mean {' or '.join(close)}?"
-    return f"{where} has {', '.join(there)}" if 0 < len(there) <= MAX_NAMED else ""
-
-
-@cache
-def _schemas() -> dict[str, Any]:
-    """Returns the schema of each of the lab's kinds. They are shared: do not change them."""
-    from faultlab_kube.crds import load_crds  # deferred to keep start-up fast
-
-    specs = [crd["spec"] for crd in load_crds()]
-    return {spec["names"]["kind"]: spec["versions"][0]["schema"]["openAPIV3Schema"] for spec in specs}
+    return f"{where} has {', '.join(there)}" if 0 < len(there) <= MAX_LISTED else ""
 
 
 def _schema_at(kind: str, path: list[str]) -> dict[str, Any]:
     """Empty for an unknown kind or path."""
-    schema: dict[str, Any] = _schemas().get(kind, {})
+    from faultlab_cli.reference.fields import kinds  # deferred to keep start-up fast
+
+    schema: dict[str, Any] = kinds()[kind].root.schema if kind in kinds() else {}
     for name in path:
         schema = schema.get("items", {}) if name == "[]" else schema.get("properties", {}).get(name, {})
     return schema

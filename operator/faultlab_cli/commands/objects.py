@@ -62,16 +62,16 @@ def apply(
 ) -> None:
     """Create or change objects from manifests."""
     from faultlab_cli.cluster.contexts import existing
-    from faultlab_cli.manifest_files import refuse_compose
-
-    for path in filename:
-        refuse_compose(path)
-    kube = existing(world, kubeconfig, context)
     from faultlab_cli.resources import objects
     from faultlab_cli.terminal.plain import Plain
+    from faultlab_cli.validation.applying import read_checked
+    from faultlab_cli.validation.destination import destination_for
 
+    destination = destination_for(world, kubeconfig, context, namespace)
+    documents = read_checked(filename, destination, warn=Plain(stderr=True).print)
+    kube = destination.kube or existing(world, kubeconfig, context)
     notices = Plain(stderr=output is not Output.table)
-    made = objects.apply(kube, notices, filename, namespace=namespace or kube.namespace)
+    made = objects.apply(kube, notices, documents, namespace=namespace or kube.namespace)
     if output is not Output.table:
         show(made, output)
 

@@ -82,7 +82,7 @@ class Field:
     @property
     def type(self) -> str:
         """Such as `duration`, or `list of objects`."""
-        first, *inner = map(_type_name, self.layers)
+        first, *inner = map(type_name, self.layers)
         return " of ".join([first, *(f"{name}s" for name in inner)])
 
     @property
@@ -106,14 +106,14 @@ class Field:
         """Phrases such as `1 to 16 items` and `each at most 63 characters`."""
         found = []
         for depth, layer in enumerate(self.layers):
-            if _type_name(layer) != "duration":
-                found += [f"each {phrase}" if depth else phrase for phrase in _bounds(layer)]
+            if type_name(layer) != "duration":
+                found += [f"each {phrase}" if depth else phrase for phrase in bounds(layer)]
         return found
 
     @property
     def rules(self) -> list[str]:
         """The messages with which an API server refuses a value."""
-        layers = (layer for layer in self.layers if _type_name(layer) != "duration")
+        layers = (layer for layer in self.layers if type_name(layer) != "duration")
         return list(dict.fromkeys(rule["message"] for layer in layers for rule in layer.get(RULES, ())))
 
     @property
@@ -204,7 +204,8 @@ def flow(value: Any) -> str:
     return json.dumps(value, ensure_ascii=False)
 
 
-def _type_name(schema: Schema) -> str:
+def type_name(schema: Schema) -> str:
+    """The type as the reference calls it: JSON's type, or `duration`, `quantity`, `list` or `map`."""
     pattern = pattern_of(schema)
     if pattern and pattern[0] == _DURATION:
         return "duration"
@@ -216,7 +217,8 @@ def _type_name(schema: Schema) -> str:
     return "list" if name == "array" else name
 
 
-def _bounds(schema: Schema) -> Iterator[str]:
+def bounds(schema: Schema) -> Iterator[str]:
+    """Yields phrases such as `1 to 16 items`."""
     for lower, upper, unit in _BOUNDS:
         least, most = schema.get(lower), schema.get(upper)
         units = unit + "s" if unit and (least if most is None else most) != 1 else unit

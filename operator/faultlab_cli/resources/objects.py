@@ -65,20 +65,13 @@ def _as_list(documents: Sequence[Document]) -> Document:
     return {"apiVersion": "v1", "kind": "List", "items": items}
 
 
-def apply(kube: Kube, console: Printer, paths: Sequence[str], *, namespace: str) -> Document:
-    """Applies every document of each file, of each file in a folder, or of standard input (`-`). Returns the
-    objects as they are then, in a List."""
+def apply(kube: Kube, console: Printer, documents: Sequence[Document], *, namespace: str) -> Document:
+    """Applies the manifests in order. Returns the objects as they are then, in a List."""
     items = []
-    for path in paths:
-        documents = list(read_manifests(path))
-        if not documents:
-            raise CliError(f"{path}: no manifest found")
-        for document in documents:
-            made, outcome = kube.apply(document, namespace)
-            items.append(made)
-            console.print(
-                f"{document['kind'].lower()}/{document['metadata']['name']} {outcome}", highlight=False
-            )
+    for document in documents:
+        made, outcome = kube.apply(document, namespace)
+        items.append(made)
+        console.print(f"{document['kind'].lower()}/{document['metadata']['name']} {outcome}", highlight=False)
     return _as_list(items)
 
 

@@ -4,20 +4,23 @@
 
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
 from rich.console import Console
 
-from faultlab_cli.alternatives.variants import Request, Variant, as_requested
-from faultlab_cli.cluster.kube import Document
+from faultlab_cli.alternatives.variants import Request, Variant
+from faultlab_cli.cluster import contexts
 from faultlab_cli.errors import CliError
+from faultlab_cli.manifest_files import Manifest
 from faultlab_cli.runs.artifacts import default_folder
 from faultlab_cli.runs.ci import Papers, SeriesPapers
 from faultlab_cli.runs.outcome import NextStep, Outcome
 from faultlab_cli.runs.runner import Place, Run, world_for
 from faultlab_cli.runs.series import run_series
+from faultlab_cli.validation.destination import Destination, destination_for
+from faultlab_cli.validation.running import check_scenarios
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -46,17 +49,25 @@ class RunCommand:
                     "--include and --exclude choose the files of a Locust file: add --locustfile FILE, or "
                     "--client FILE for those of a client"
                 )
-            scenarios = request.load()
-        if len(scenarios) > 1:
-            return self._run_several(scenarios)
+            destination = self._destination()
+            checked = check_scenarios(request, destination)
+        if len(checked) > 1:
+            return self._run_several([variant for _, variant in checked])
+        manifest, variant = checked[0]
         if self.alternatives:
-            return self._run_with_alternatives(scenarios[0])
-        return self._run_single(scenarios[0])
+            return self._run_with_alternatives(manifest, variant, destination)
+        return self._run_single(variant)
 
-    def _run_single(self, scenario: Document) -> int:
-        name, out = scenario["metadata"]["name"], self.out
-        with self.papers.of(name):
-            variant = as_requested(scenario, self.request)
+    def _destination(self) -> Destination:
+        place = self.place
+        if place.is_simulation:
+            return Destination()
+        return destination_for(
+            contexts.cluster(place.world), place.kubeconfig, place.context, place.namespace
+        )
+
+    def _run_single(self, variant: Variant) -> int:
+        name, out = variant.document["metadata"]["name"], self.out
         self._announce(variant)
         if self.keep:
             if self.place.is_simulation:
@@ -79,7 +90,7 @@ class RunCommand:
         with self.papers.of(name), self._world_for([variant]) as run:
             return run(variant.document, out, self.papers)
 
-    def _run_with_alternatives(self, scenario: Document) -> int:
+    def _run_with_alternatives(self, manifest: Manifest, requested: Variant, destination: Destination) -> int:
         from faultlab_cli.alternatives.series import all_variants, compare_all, run_each
 
         for_one_run = {
@@ -91,8 +102,8 @@ class RunCommand:
         for option, value in for_one_run.items():
             if value:
                 raise CliError(f"{option} applies to one run: leave it or --alternatives out")
-        variants = all_variants(scenario, self.request)
-        out = self.out or default_folder(scenario["metadata"]["name"], datetime.now())
+        variants = all_variants(manifest, requested, self.request, destination)
+        out = self.out or default_folder(requested.document["metadata"]["name"], datetime.now())
         with self._world_for(variants) as run:
             results = run_each(variants, run, self._conclude, out, self.console)
         return compare_all(
@@ -105,8 +116,8 @@ class RunCommand:
             simulated=self.place.is_simulation,
         )
 
-    def _run_several(self, scenarios: Sequence[Document]) -> int:
-        by_name = {scenario["metadata"]["name"]: scenario for scenario in scenarios}
+    def _run_several(self, variants: Sequence[Variant]) -> int:
+        by_name = {variant.document["metadata"]["name"]: variant for variant in variants}
         for_one_scenario = {
             "--compare": self.compare_with,
             "--keep": self.keep,
@@ -122,7 +133,7 @@ class RunCommand:
         )
 
         def run_named(name: str, folder: Path | None) -> int:
-            variant = as_requested(by_name[name], replace(self.request, only=name))
+            variant = by_name[name]
             self._announce(variant)
             with self._world_for([variant]) as run:
                 outcome = run(variant.document, folder, papers)

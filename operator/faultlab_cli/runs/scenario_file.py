@@ -1,39 +1,43 @@
 """Reads the Scenarios of a manifest file, and checks the fields that the command itself uses."""
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 from faultlab_cli.cluster.kube import Document, check_name
 from faultlab_cli.errors import CliError
-from faultlab_cli.manifest_files import SCENARIO_FIELDS, check_fields, read_documents
+from faultlab_cli.manifest_files import SCENARIO_FIELDS, Manifest, check_fields, read_file
 
 
 def load_series(path: Path, only: str | None) -> list[Document]:
     """The file's Scenarios, or the one named `only`. Raises CliError."""
-    documents = [document for document in read_documents(path) if document]
-    if len(documents) > 1 and all(isinstance(d, dict) and d.get("kind") == "Scenario" for d in documents):
-        scenarios = [_checked_scenario(document, path) for document in documents]
-    else:
-        scenarios = [load_scenario(path, documents)]
-    names = [scenario["metadata"]["name"] for scenario in scenarios]
+    return [manifest.document for manifest in select_scenarios(read_file(path), path, only)]
+
+
+def select_scenarios(manifests: Sequence[Manifest], path: Path, only: str | None) -> list[Manifest]:
+    """Like `load_series`, for a file that was read already: a pipe can be read only once."""
+    manifests = [manifest for manifest in manifests if manifest.document]
+    kinds = [_kind(manifest.document) for manifest in manifests]
+    if set(kinds) != {"Scenario"}:
+        raise _not_one_scenario(path, kinds)
+    names = [_checked_scenario(manifest.document, path)["metadata"]["name"] for manifest in manifests]
     if twice := [name for name in names if names.count(name) > 1]:
         raise CliError(f"{path} has two Scenarios named {twice[0]}: rename one")
     if only is not None and only not in names:
         raise CliError(f"--only {only}: {path} has no such Scenario; it has {', '.join(names)}")
-    return [scenario for scenario in scenarios if only in (None, scenario["metadata"]["name"])]
+    return [manifest for manifest, name in zip(manifests, names, strict=True) if only in (None, name)]
 
 
-def load_scenario(path: Path, read: list[Any] | None = None) -> Document:
-    """The one Scenario of a manifest file; raises CliError that says what is wrong with it.
+def load_scenario(path: Path) -> Document:
+    """The one Scenario of a manifest file; raises CliError that says what is wrong with it."""
+    scenarios = load_series(path, None)
+    if len(scenarios) > 1:
+        raise _not_one_scenario(path, ["Scenario"] * len(scenarios))
+    return scenarios[0]
 
-    `read` has the file's documents if they were read already: a pipe can be read only once.
-    """
-    documents = [document for document in (read_documents(path) if read is None else read) if document]
-    scenarios = [d for d in documents if isinstance(d, dict) and d.get("kind") == "Scenario"]
-    if len(scenarios) != 1 or len(documents) != 1:
-        kinds = ", ".join(_kind(document) for document in documents)
-        raise CliError(f"{path} must contain exactly one Scenario; it contains {kinds or 'nothing'}")
-    return _checked_scenario(scenarios[0], path)
+
+def _not_one_scenario(path: Path, kinds: Sequence[str]) -> CliError:
+    return CliError(f"{path} must contain exactly one Scenario; it contains {', '.join(kinds) or 'nothing'}")
 
 
 def _checked_scenario(scenario: Document, path: Path) -> Document:

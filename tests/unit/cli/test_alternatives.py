@@ -14,7 +14,6 @@ import yaml
 from typer.testing import CliRunner, Result
 
 from faultlab.contract.run import VerdictDocument
-from faultlab_cli.alternatives.series import all_variants
 from faultlab_cli.alternatives.variants import Request, alternatives_of, as_requested
 from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
@@ -141,7 +140,7 @@ def test_another_scenario_is_held_to_the_promise_too() -> None:
     file = written("all.yaml", alternatives=[promise])
     written("all.yaml", "other", alternatives=None, expect=[{"check": "leaderUnchanged"}])
     request = Request(file, only="stale")
-    _, other = all_variants(request.load()[0], request)
+    (other,) = alternatives_of(request.load()[0], request)
     expected = [{"anomaly": "leaderDisrupted"}, {"anomaly": "staleRead", "forbidden": True}]
     assert (other.document["metadata"]["name"], other.document["spec"]["expect"]) == ("other", expected)
 
@@ -183,13 +182,13 @@ def test_arguments_that_cannot_be_recorded_give_no_command_rather_than_a_wrong_o
     ("alternatives", "options", "complaint"),
     [
         (None, [], "stale has no alternatives. Write them in spec.alternatives"),
-        ("none", [], "spec.alternatives must be a list"),
+        ("none", [], r"a.yaml:\d+: spec.alternatives: must be a list"),
         (
             [{"title": "A", "set": ["timeline.7.at=1s"], "shows": ["fork"]}],
             [],
             "'A' cannot run: .*'7' is not",
         ),
-        ([{"title": "A", "set": ["load.user=1"], "shows": ["fork"]}], [], "A: .*did you mean users"),
+        ([{"title": "A", "set": ["load.user=1"], "shows": ["fork"]}], [], "alternative 'A', .*mean users"),
         ([{"title": "A", "scenario": "nowhere", "shows": ["fork"]}], [], "'A' cannot run: there is no file"),
         ([{"title": "A", "scenario": "cap"}], [], "an alternative says what comes of it"),
         (STALE["spec"]["alternatives"], ["--keep"], "--keep applies to one run"),

@@ -70,3 +70,19 @@ def test_what_a_server_could_not_check_besides_is_left_out() -> None:
 def test_a_value_of_the_wrong_type_is_reported_with_what_to_write(error: str, says: str) -> None:
     message = f"failed to create typed patch object (s/bad; faultlab.dev/v1alpha1, Kind=HttpFault): {error}"
     assert with_fields(message) == f'HttpFault "bad" is invalid: {says}'
+
+
+def test_a_refusal_has_one_error_on_each_line_and_no_long_list_of_values() -> None:
+    supported = ", ".join(f'"{name}"' for name in ["linearizable", *(f"check{n}" for n in range(90))])
+    message = (
+        f'Scenario "a" is invalid: [spec.expect[0].check: Unsupported value: "linearisable": '
+        f"supported values: {supported}, "
+        f'spec.expect[1].check: Unsupported value: "zzz": supported values: {supported}, '
+        "spec.timeline[0].at: Required value]"
+    )
+    assert with_fields(message).splitlines() == [
+        'Scenario "a" is invalid:',
+        '  spec.expect[0].check: Unsupported value: "linearisable": did you mean linearizable?',
+        '  spec.expect[1].check: Unsupported value: "zzz": `faultlab explain` lists the 91 choices',
+        "  spec.timeline[0].at: Required value",
+    ]

@@ -9,6 +9,7 @@ import pytest
 
 from faultlab_cli.cluster.kube import ApiError, Kube, pod_proxy
 from faultlab_cli.errors import CliError
+from faultlab_cli.manifest_files import read_manifests
 from faultlab_cli.resources import objects
 from faultlab_cli.terminal.plain import Plain
 
@@ -97,7 +98,7 @@ def test_what_was_applied_is_given_back_as_the_server_has_it(kube: Kube, tmp_pat
     file.write_text(
         "{apiVersion: faultlab.dev/v1alpha1, kind: RaftCluster, metadata: {name: demo}, spec: {}}"
     )
-    found = objects.apply(kube, Plain(), [str(file)], namespace="ns")
+    found = objects.apply(kube, Plain(), list(read_manifests(str(file))), namespace="ns")
     assert found["kind"] == "List"
     assert [each["metadata"]["resourceVersion"] for each in found["items"]] == ["1"]
 

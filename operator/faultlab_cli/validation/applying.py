@@ -1,0 +1,97 @@
+"""Checks the manifests of `faultlab apply` before the first of them is applied."""
+
+from collections.abc import Callable, Sequence
+
+from faultlab_cli.errors import CliError
+from faultlab_cli.manifest_files import Document, Manifest, files_in, read_file
+from faultlab_cli.validation.destination import Destination
+from faultlab_cli.validation.locations import child_node, line_of, locate
+from faultlab_cli.validation.mistakes import MAX_MISTAKES, Cause, Diagnostic, Mistake, raise_for_mistakes
+
+_CONSEQUENCE = "nothing was applied"
+_IDENTITY = (("apiVersion",), ("kind",), ("metadata",), ("metadata", "name"))
+
+
+def read_checked(
+    paths: Sequence[str], destination: Destination, warn: Callable[[str], object]
+) -> list[Document]:
+    """Returns the manifests in these files, folders or standard input (`-`), in the order to apply them.
+
+    Raises a CliError that lists the mistakes of all of them.
+    """
+    manifests: list[Manifest] = []
+    documents: list[Document] = []
+    unreadable = []
+    for path in paths:
+        found: list[Manifest] = []
+        errors = []
+        for file in files_in(path):
+            try:
+                found += [part for manifest in read_file(file) for part in _unpack_list(manifest)]
+            except CliError as error:
+                errors.append(str(error))
+        if not found and not errors:
+            errors.append(f"{path}: no manifest found")
+        unreadable += [Diagnostic("", None, error) for error in errors]
+        manifests += found
+        objects = [manifest.document for manifest in found if isinstance(manifest.document, dict)]
+        # The other objects need their namespaces, which kompose writes in between them.
+        documents += sorted(objects, key=lambda document: document.get("kind") != "Namespace")
+    diagnostics = [*unreadable, *_diagnose(manifests, destination)]
+    if len(diagnostics) == len(unreadable) == 1:
+        raise CliError(unreadable[0].message)
+    raise_for_mistakes(diagnostics, _CONSEQUENCE)
+    for warning in diagnostics[:MAX_MISTAKES]:
+        warn(str(warning))
+    return documents
+
+
+def _diagnose(manifests: Sequence[Manifest], destination: Destination) -> list[Diagnostic]:
+    planned = [_kind_and_name(manifest.document) for manifest in manifests]
+    adds_kinds = any(kind in ("CustomResourceDefinition", "APIService") for kind, _ in planned)
+    diagnostics: list[Diagnostic] = []
+    for index, manifest in enumerate(manifests):
+        document = manifest.document
+        if not isinstance(document, dict):
+            message = f"expected a manifest, found {type(document).__name__}"
+            diagnostics.append(Diagnostic(manifest.source, line_of(manifest, ()), message))
+            continue
+        mistakes = destination.find_mistakes(document, planned)
+        is_identified = not any(mistake.path in _IDENTITY for mistake in mistakes)
+        if is_identified and not adds_kinds and (problem := destination.unknown_kind(document)):
+            mistakes.append(Mistake(("kind",), problem))
+        elif (
+            is_identified
+            and mistakes
+            and (planned[index] in planned[:index] or destination.has_object(document))
+        ):
+            # Server-side apply merges the manifest into the object, so the manifest may be incomplete.
+            incomplete = (Cause.MISSING_FIELD, Cause.BROKEN_RULE)
+            mistakes = [mistake for mistake in mistakes if mistake.cause not in incomplete]
+        diagnostics += locate(manifest, mistakes)
+        if sum(not diagnostic.is_warning for diagnostic in diagnostics) > MAX_MISTAKES:
+            break
+    return diagnostics
+
+
+def _kind_and_name(document: object) -> tuple[str, str]:
+    if not isinstance(document, dict):
+        return "", ""
+    metadata = document.get("metadata")
+    return str(document.get("kind")), str(metadata.get("name") if isinstance(metadata, dict) else "")
+
+
+def _unpack_list(manifest: Manifest) -> list[Manifest]:
+    """Returns the items of a `kind: List`, or else the manifest itself."""
+    document = manifest.document
+    if not isinstance(document, dict) or document.get("kind") != "List":
+        return [manifest]
+    items = document.get("items") or []
+    if not isinstance(items, list):
+        raise CliError(f"{manifest.source}: items must be a list")
+    list_node = manifest.node and child_node(manifest.node, "items")
+    nodes = [list_node and child_node(list_node[1], index) for index in range(len(items))]
+    return [
+        Manifest(document, manifest.source, node[1] if node else None)
+        for document, node in zip(items, nodes, strict=True)
+    ]

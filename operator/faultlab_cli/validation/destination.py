@@ -1,0 +1,115 @@
+"""The cluster that manifests are meant for, as far as it can be asked before anything starts."""
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+from functools import cached_property, partial
+from pathlib import Path
+
+from faultlab_cli.cluster import contexts
+from faultlab_cli.cluster.kube import ApiError, Kube, Unreachable
+from faultlab_cli.errors import CliError
+from faultlab_cli.manifest_files import Document
+from faultlab_cli.options import World
+from faultlab_cli.validation.manifest import find_mistakes
+from faultlab_cli.validation.mistakes import Mistake
+from faultlab_cli.validation.schemas import API_VERSION, Schemas, bundled_schemas, served_schemas
+
+
+@dataclass(frozen=True)
+class Destination:
+    """By default a simulation, or an embedded world that has never run."""
+
+    connect: Callable[[], Kube] | None = None
+    """Raises CliError if the cluster is not running. It is called only if there is a question for it."""
+    is_embedded: bool = True
+    starts_empty: bool = True
+    """Whether there are no objects yet if the cluster is not running."""
+    namespace: str | None = None
+
+    def find_mistakes(self, document: Document, planned: Collection[tuple[str, str]] = ()) -> list[Mistake]:
+        """Returns what this destination would refuse.
+
+        `planned` has the kind and name of the systems that the same command creates besides.
+        """
+
+        def existing(kind: str) -> list[str] | None:
+            found = self._names_of(kind, document)
+            return None if found is None else [*found, *(name for other, name in planned if other == kind)]
+
+        mistakes = find_mistakes(document, bundled_schemas(knows_builtin_kinds=self.is_embedded), existing)
+        if not mistakes or self.kube is None:
+            return mistakes
+        # The cluster's CRDs may be newer than this command.
+        return [] if self._schemas is None else find_mistakes(document, self._schemas, existing)
+
+    def unknown_kind(self, document: Document) -> str:
+        """Explains that the cluster lacks the manifest's kind. Empty if it has it, or cannot be asked."""
+        if self.kube is None:
+            return ""
+        try:
+            self.kube.resource_of(document)
+        except (ApiError, Unreachable):
+            return ""
+        except CliError as error:
+            return str(error)
+        return ""
+
+    def has_object(self, document: Document) -> bool:
+        """Whether an object with this manifest's name exists already."""
+        if self.kube is None:
+            return False
+        try:
+            resource = self.kube.resource_of(document)
+            path = resource.path(self._namespace_of(document, self.kube), str(document["metadata"]["name"]))
+            return self.kube.find(path) is not None
+        except CliError:
+            return False
+
+    @cached_property
+    def kube(self) -> Kube | None:
+        """The connection to the cluster, or None if there can be none."""
+        try:
+            return None if self.connect is None else self.connect()
+        except CliError:  # The command reports this once the manifests have no mistakes.
+            return None
+
+    @cached_property
+    def _schemas(self) -> Schemas | None:
+        """The cluster's schemas. None if it does not show them, so that only its API server can judge."""
+        assert self.kube is not None
+        try:
+            return served_schemas(self.kube, knows_builtin_kinds=self.is_embedded)
+        except CliError as error:
+            if isinstance(error, ApiError) and error.http_status == 403:
+                return None
+            return bundled_schemas(knows_builtin_kinds=self.is_embedded)
+
+    def _names_of(self, kind: str, document: Document) -> list[str] | None:
+        """Returns the names of the kind's objects in the manifest's namespace; None if they are unknown."""
+        if self.kube is None:
+            return [] if self.starts_empty else None
+        try:
+            resource = self.kube.resource_of(
+                {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": "-"}}
+            )
+            found = self.kube.items(resource.path(self._namespace_of(document, self.kube)))
+        except CliError:
+            return None
+        return [system["metadata"]["name"] for system in found]
+
+    def _namespace_of(self, document: Document, kube: Kube) -> str:
+        metadata = document.get("metadata")
+        own = metadata.get("namespace") if isinstance(metadata, dict) else None
+        return str(own or self.namespace or kube.namespace)
+
+
+def destination_for(
+    world: World | None, kubeconfig: Path | None, context: str | None, namespace: str | None
+) -> Destination:
+    """Returns the destination that a command's options select. Raises CliError if they contradict."""
+    connect = partial(contexts.existing, world, kubeconfig, context)
+    if contexts.chosen(world, kubeconfig, context) is World.kubernetes:
+        return Destination(connect, is_embedded=False, starts_empty=False, namespace=namespace)
+    from faultlab_cli import lab  # Deferred: other destinations do not need the embedded world's code.
+
+    return Destination(connect, starts_empty=not lab.has_state(), namespace=namespace)

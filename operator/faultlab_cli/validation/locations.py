@@ -1,0 +1,121 @@
+"""Finds the line or the option that a mistake comes from."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+import yaml
+
+from faultlab_cli.manifest_files import Manifest
+from faultlab_cli.validation.mistakes import Diagnostic, FieldPath, Mistake, format_path, starts_with
+
+_MERGE_TAG = "tag:yaml.org,2002:merge"
+
+
+def locate(
+    manifest: Manifest, mistakes: Sequence[Mistake], options: Mapping[FieldPath, str] | None = None
+) -> list[Diagnostic]:
+    """Returns the mistakes and the manifest's duplicate keys, in the order of their lines.
+
+    `options` names the option that set each field which does not come from the file.
+    """
+    diagnostics = list(_duplicate_keys(manifest))
+    for mistake in mistakes:
+        if causes := _options_behind(mistake, options or {}):
+            diagnostics.append(Diagnostic(", ".join(causes), None, str(mistake)))
+        else:
+            diagnostics.append(Diagnostic(manifest.source, _line_of_mistake(manifest, mistake), str(mistake)))
+    return sorted(diagnostics, key=lambda diagnostic: (diagnostic.line is None, diagnostic.line or 0))
+
+
+def line_of(manifest: Manifest, path: FieldPath) -> int | None:
+    """Returns the line of a field or, if it is not written, of the nearest field around it.
+
+    A field that comes from an anchor has the anchor's line, since it has to be corrected there.
+    """
+    return _find(manifest, path)[0]
+
+
+def changed_paths(before: Any, after: Any, path: FieldPath = ()) -> Iterator[FieldPath]:
+    """Yields the outermost fields in which two documents differ."""
+    if isinstance(before, dict) and isinstance(after, dict):
+        for name in before.keys() | after.keys():
+            if name in before and name in after:
+                yield from changed_paths(before[name], after[name], (*path, name))
+            else:
+                yield (*path, name)
+    elif isinstance(before, list) and isinstance(after, list) and len(before) == len(after):
+        for index, (old, new) in enumerate(zip(before, after, strict=True)):
+            yield from changed_paths(old, new, (*path, index))
+    elif before != after or type(before) is not type(after):
+        yield path
+
+
+def _options_behind(mistake: Mistake, options: Mapping[FieldPath, str]) -> list[str]:
+    fields = (mistake.path, *mistake.inputs)
+    causes = [option for path, option in options.items() if any(starts_with(field, path) for field in fields)]
+    return list(dict.fromkeys(causes))
+
+
+def _line_of_mistake(manifest: Manifest, mistake: Mistake) -> int | None:
+    """For a rule, the line of the innermost field around all the written fields that the rule reads."""
+    written = [path for path in mistake.inputs if _find(manifest, path)[1]]
+    common = written[0] if written else mistake.path
+    while not all(starts_with(path, common) for path in written):
+        common = common[:-1]
+    return line_of(manifest, common)
+
+
+def _find(manifest: Manifest, path: FieldPath) -> tuple[int | None, bool]:
+    """Returns the line of a field or of its nearest ancestor, and whether the field itself is written."""
+    node = manifest.node
+    if node is None:
+        return None, False
+    line = node.start_mark.line + 1
+    for step in path:
+        found = child_node(node, step)
+        if found is None:
+            return line, False
+        start, node = found
+        line = start.start_mark.line + 1
+    return line, True
+
+
+def child_node(node: yaml.Node, step: str | int) -> tuple[yaml.Node, yaml.Node] | None:
+    """Returns the node at which a field or item starts, and the node of its value."""
+    if isinstance(node, yaml.SequenceNode) and isinstance(step, int) and step < len(node.value):
+        return node.value[step], node.value[step]
+    if not isinstance(node, yaml.MappingNode):
+        return None
+    for key, value in reversed(node.value):  # Of duplicate keys, the last one counts.
+        # In `{name:value}` the key includes the value.
+        if key.value == step or str(key.value).startswith((f"{step}:", f"{step}=")):
+            return key, value
+    for key, value in node.value:
+        if key.tag == _MERGE_TAG:
+            for merged in value.value if isinstance(value, yaml.SequenceNode) else [value]:
+                if found := child_node(merged, step):
+                    return found
+    return None
+
+
+def _duplicate_keys(manifest: Manifest) -> Iterator[Diagnostic]:
+    """Yields warnings, not mistakes: such a manifest is valid, and the last value counts."""
+    pending: list[tuple[yaml.Node, FieldPath]] = [] if manifest.node is None else [(manifest.node, ())]
+    visited = set()
+    while pending:
+        node, path = pending.pop()
+        if id(node) in visited:
+            continue
+        visited.add(id(node))
+        if isinstance(node, yaml.SequenceNode):
+            pending += [(child, (*path, index)) for index, child in enumerate(node.value)]
+        elif isinstance(node, yaml.MappingNode):
+            lines: dict[str, int] = {}
+            for key, value in node.value:
+                name, line = str(key.value), key.start_mark.line + 1
+                if name in lines and key.tag != _MERGE_TAG:
+                    field = format_path((*path, name))
+                    message = f"{field}: duplicate key; the value on line {lines[name]} is ignored"
+                    yield Diagnostic(manifest.source, line, message, is_warning=True)
+                lines[name] = line
+                pending.append((value, (*path, name)))

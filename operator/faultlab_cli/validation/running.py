@@ -1,0 +1,106 @@
+"""Checks the scenarios of `faultlab run` before a world is started."""
+
+import copy
+from collections.abc import Sequence
+from dataclasses import replace
+
+from faultlab_cli.alternatives.variants import Request, Variant, as_requested
+from faultlab_cli.errors import CliError
+from faultlab_cli.library import SCENARIOS
+from faultlab_cli.manifest_files import Document, Manifest
+from faultlab_cli.reference.fields import SCENARIO
+from faultlab_cli.runs.scenario_file import select_scenarios
+from faultlab_cli.validation.destination import Destination
+from faultlab_cli.validation.locations import changed_paths, line_of, locate
+from faultlab_cli.validation.manifest import systems_in
+from faultlab_cli.validation.mistakes import MAX_MISTAKES, Diagnostic, FieldPath, Mistake, raise_for_mistakes
+from faultlab_cli.validation.schemas import API_VERSION
+from faultlab_operator import overrides
+
+_CONSEQUENCE = "nothing was started"
+
+
+def check_scenarios(request: Request, destination: Destination) -> list[tuple[Manifest, Variant]]:
+    """Returns each requested scenario as it is written, and as it will run.
+
+    Raises a CliError that lists the mistakes of all of them. Warnings go to `request.tell`.
+    """
+    manifests = request.read()
+    try:
+        selected = select_scenarios(manifests, SCENARIOS.file(request.given), request.only)
+    except CliError:
+        # The options cannot be applied to such a file, but its other mistakes can still be found.
+        raise_for_mistakes(_diagnose_as_written(manifests, destination), _CONSEQUENCE)
+        raise
+    checked = []
+    diagnostics = []
+    planned: list[tuple[str, str]] = []
+    for manifest in selected:
+        scenario = manifest.document
+        own_request = replace(request, only=scenario["metadata"]["name"]) if len(selected) > 1 else request
+        variant = as_requested(scenario, own_request)
+        checked.append((manifest, variant))
+        if not _is_unchanged_from_library(request):
+            mistakes = _find_mistakes(variant.document, destination, planned)
+            options = _fields_set_by(request.settings, scenario) if mistakes else {}
+            diagnostics += locate(manifest, mistakes, options)
+        planned += systems_in(scenario)
+    raise_for_mistakes(diagnostics, _CONSEQUENCE)
+    for warning in diagnostics[:MAX_MISTAKES]:
+        request.tell(str(warning))
+    return checked
+
+
+def check_alternatives(manifest: Manifest, alternatives: Sequence[Variant], destination: Destination) -> None:
+    """Raises a CliError that lists the mistakes of a valid scenario's alternatives, each at its entry."""
+    diagnostics = []
+    for index, variant in enumerate(alternatives):
+        line = line_of(manifest, ("spec", "alternatives", index))
+        for mistake in _find_mistakes(variant.document, destination):
+            message = f"with the alternative {variant.title!r}, {mistake}"
+            diagnostics.append(Diagnostic(manifest.source, line, message))
+    raise_for_mistakes(diagnostics, _CONSEQUENCE)
+
+
+def _find_mistakes(
+    scenario: Document, destination: Destination, planned: Sequence[tuple[str, str]] = ()
+) -> list[Mistake]:
+    """Unlike `faultlab apply`, this knows that a Scenario of any other API group is a mistake."""
+    mistakes = destination.find_mistakes({**scenario, "apiVersion": API_VERSION}, planned)
+    if scenario.get("apiVersion") != API_VERSION:
+        mistakes.append(Mistake(("apiVersion",), f"must be {API_VERSION}"))
+    return mistakes
+
+
+def _diagnose_as_written(manifests: Sequence[Manifest], destination: Destination) -> list[Diagnostic]:
+    diagnostics = []
+    for manifest in manifests:
+        document = manifest.document
+        if not isinstance(document, dict):
+            continue
+        if document.get("kind") == SCENARIO:
+            diagnostics += locate(manifest, _find_mistakes(document, destination))
+        elif "kind" not in document or str(document.get("apiVersion")).startswith("faultlab"):
+            diagnostics += locate(manifest, destination.find_mistakes(document))
+    return diagnostics
+
+
+def _is_unchanged_from_library(request: Request) -> bool:
+    """The tests check the library's scenarios, so `make demo` need not spend a second on it."""
+    is_changed = request.settings or request.locustfile or request.client or request.secrets
+    file = SCENARIOS.file(request.given)
+    return not is_changed and file != request.given and file.parent == SCENARIOS.folder
+
+
+def _fields_set_by(settings: Sequence[str], scenario: Document) -> dict[FieldPath, str]:
+    """Returns the `--set` option that last changed each field. It is named without its value."""
+    options: dict[FieldPath, str] = {}
+    before = scenario
+
+    def record(after: Document, option: str) -> None:
+        nonlocal before
+        options.update(dict.fromkeys(changed_paths(before, after), option))
+        before = copy.deepcopy(after)
+
+    overrides.vary(scenario, settings, record)
+    return options

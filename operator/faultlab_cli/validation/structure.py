@@ -1,0 +1,250 @@
+"""Checks the names, types and values of a manifest's fields against a schema."""
+
+import json
+import re
+from collections import deque
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from faultlab_cli.reference.fields import (
+    INT_OR_STRING,
+    OPEN,
+    Schema,
+    bounds,
+    flow,
+    pattern_of,
+    type_name,
+)
+from faultlab_cli.validation.mistakes import MAX_MISTAKES, Cause, FieldPath, Mistake, format_path
+from faultlab_cli.validation.suggestions import MAX_LISTED, closest, guess_duration, suggest_choice
+from faultlab_embedded.schema.decoding import GO_TYPE, type_error
+from faultlab_embedded.schema.validation import validate
+
+MAX_QUOTED_LENGTH: Final = 40
+MAX_MISPLACED_DEPTH: Final = 2
+"""How many levels down a field that is not indented enough is looked for."""
+
+_CHILD_KEYWORDS: Final = ("properties", "additionalProperties", "items", "required")
+_EXPECTED: Final = {
+    "object": "a mapping",
+    "map": "a mapping",
+    "list": "a list",
+    "string": "text",
+    "integer": "a whole number",
+    "number": "a number",
+    "boolean": "true or false",
+    "quantity": "a whole number, or a quantity such as 500m or 64Mi",
+}
+_LIKE_A_TOKEN: Final = re.compile(r"(?=\S*\d)\S{16,}")
+
+
+@dataclass(frozen=True)
+class Node:
+    """A value of a manifest, with its schema."""
+
+    value: Any
+    schema: Schema
+    path: FieldPath
+    topic: str
+    """What `faultlab explain` calls this field."""
+    parent: "Node | None" = None
+    is_patch: bool = False
+    """Whether required fields may be left out."""
+
+    @property
+    def is_builtin(self) -> bool:
+        """Whether it is part of one of Kubernetes' own types, for which only names and types are checked."""
+        return GO_TYPE in self.schema or (self.parent is not None and self.parent.is_builtin)
+
+    def child(self, step: str | int, schema: Schema) -> "Node":
+        topic = self.topic if isinstance(step, int) else f"{self.topic}.{step}"
+        path = (*self.path, step)
+        return replace(self, value=self.value[step], schema=schema, path=path, topic=topic, parent=self)
+
+
+class StructureCheck:
+    """Collects the mistakes of the nodes that it visits."""
+
+    def __init__(self) -> None:
+        self.mistakes: list[Mistake] = []
+        self.valid_nodes: list[Node] = []
+        """The nodes that have the right type and size, so that their rules can be evaluated."""
+
+    def add(self, mistake: Mistake) -> None:
+        """Keeps one mistake for each field: a Scenario and the kind inside it both describe some fields."""
+        if all(known.path != mistake.path for known in self.mistakes):
+            self.mistakes.append(mistake)
+
+    def visit(self, node: Node) -> None:
+        if len(self.mistakes) > MAX_MISTAKES:
+            return
+        if problem := _value_problem(node):
+            self.add(Mistake(node.path, problem))
+            return
+        if not node.is_patch:
+            self.valid_nodes.append(node)
+        if isinstance(node.value, dict):
+            self._visit_fields(node)
+        elif isinstance(node.value, list) and "items" in node.schema:
+            for index in range(len(node.value)):
+                self.visit(node.child(index, node.schema["items"]))
+
+    def _visit_fields(self, node: Node) -> None:
+        properties = node.schema.get("properties", {})
+        additional = node.schema.get("additionalProperties")
+        is_closed = bool(properties) and not additional and not node.schema.get(OPEN)
+        for name, value in node.value.items():
+            schema = properties.get(name, additional)
+            if isinstance(schema, dict):
+                if value is not None:
+                    self.visit(node.child(name, schema))
+            # The operator drops null fields from the manifests inside a Scenario.
+            elif is_closed and (value is not None or ":" in name) and len(self.mistakes) <= MAX_MISTAKES:
+                self.add(_unknown_field(node, name))
+        if node.is_patch or node.is_builtin:
+            return
+        for name in node.schema.get("required", ()):
+            if node.value.get(name) is None:
+                message = f"required field is missing{_missing_advice(properties.get(name, {}))}"
+                self.add(Mistake((*node.path, name), message, Cause.MISSING_FIELD))
+
+
+def quote(value: Any) -> str:
+    """Returns a short scalar for a message, or `the value` for anything that could hide a secret."""
+    if isinstance(value, dict | list) or len(str(value)) > MAX_QUOTED_LENGTH:
+        return "the value"
+    return "the value" if _LIKE_A_TOKEN.search(str(value)) else json.dumps(value, ensure_ascii=False)
+
+
+def indentation_advice(meant: FieldPath) -> str:
+    return f"did you mean {format_path(meant)}? Check the indentation"
+
+
+def _type_of(schema: Schema) -> str:
+    return type_name(schema) if "type" in schema or schema.get(INT_OR_STRING) else ""
+
+
+def _value_problem(node: Node) -> str:
+    """Says what is wrong with the value itself, without looking at its fields or items."""
+    value = node.value
+    if _type_of(node.schema) == "duration":
+        return _duration_problem(value, node.schema)
+    own_schema = {key: part for key, part in node.schema.items() if key not in _CHILD_KEYWORDS}
+    if node.is_builtin:
+        return _type_problem(node) if type_error(value, own_schema) else ""
+    errors = validate(value, own_schema)
+    if not errors:
+        return ""
+    if "enum" in own_schema and not isinstance(value, dict | list):
+        return _choice_problem(node)
+    if validate(value, {key: own_schema[key] for key in ("type", INT_OR_STRING) if key in own_schema}):
+        return _type_problem(node)
+    if errors[0].reason == "FieldValueDuplicate":
+        return "has the same entry twice"
+    limits = {key: part for key, part in own_schema.items() if key.startswith(("min", "max"))}
+    if validate(value, limits):
+        verb = "be" if isinstance(value, int | float) else "have"
+        found = flow(value) if isinstance(value, int | float) else len(value)
+        return f"must {verb} {', '.join(bounds(limits))}, not {found}"
+    if "pattern" in own_schema:
+        return f"must match {own_schema['pattern']}"
+    return f"is not a valid {own_schema.get('format', 'value')}"
+
+
+def _duration_problem(value: Any, schema: Schema) -> str:
+    pattern = pattern_of(schema)
+    assert pattern is not None, "a duration is recognised by its pattern"
+    if isinstance(value, str) and not validate(value, {**schema, "pattern": pattern[0]}):
+        return ""
+    meant = guess_duration(value)
+    advice = f"did you mean {meant}?" if meant else "write for example 250ms, 10s, 1.5s or 1m30s"
+    return f"{quote(value)} is not a duration; {advice}"
+
+
+def _choice_problem(node: Node) -> str:
+    choices = [str(choice) for choice in node.schema["enum"]]
+    if isinstance(node.value, bool):
+        # YAML reads a bare off or on as a boolean.
+        for word in ("on", "yes") if node.value else ("off", "no"):
+            if word in choices:
+                return f'YAML reads this as {flow(node.value)}; did you mean "{word}", in quotes?'
+    advice = suggest_choice(str(node.value), choices, f"faultlab explain {node.topic}")
+    if node.parent is not None and isinstance(node.parent.value, dict):
+        # Such as `check: staleRead`, which is an anomaly.
+        for name, sibling in node.parent.schema.get("properties", {}).items():
+            if node.value in sibling.get("enum", ()) and node.parent.value.get(name) is None:
+                advice = f"did you mean {name}: {node.value}?"
+    return f"{quote(node.value)} is not a valid choice; {advice}"
+
+
+def _type_problem(node: Node) -> str:
+    """Never quotes the value: it may be a secret that is in the wrong place."""
+    value, expected = node.value, _type_of(node.schema)
+    problem = f"must be {_EXPECTED.get(expected, 'something else')}"
+    if expected == "string" and isinstance(value, int | float):
+        return f"{problem}; put the value in quotes"
+    if expected == "string" and isinstance(value, str):
+        return f"is not a valid {node.schema.get('format', 'value')}"
+    if expected in ("integer", "number", "boolean") and isinstance(value, str):
+        is_quoted = re.fullmatch(r"true|false|-?[\d.]+", value)
+        return f"{problem}; remove the quotes" if is_quoted else f"{problem}, not text"
+    if expected == "list":
+        return f"{problem}; start each entry with `- `, or put the entries in [ ]"
+    if expected == "object" and (fields := node.schema.get("properties")) and not node.is_builtin:
+        return f"{problem}; {_fields_advice(list(fields), node)}"
+    return problem
+
+
+def _missing_advice(schema: Schema) -> str:
+    if _type_of(schema) == "duration":
+        return "; write for example 10s"
+    choices = [str(choice) for choice in schema.get("enum", ())]
+    if 0 < len(choices) <= MAX_LISTED:
+        return f"; write {'one of ' if len(choices) > 1 else ''}{', '.join(choices)}"
+    return f"; it needs {', '.join(schema['required'])}" if schema.get("required") else ""
+
+
+def _fields_advice(fields: Sequence[str], node: Node) -> str:
+    if len(fields) <= MAX_LISTED:
+        return f"the fields here are {', '.join(fields)}"
+    return f"`{'kubectl' if node.is_builtin else 'faultlab'} explain {node.topic}` lists the fields"
+
+
+def _unknown_field(node: Node, key: str) -> Mistake:
+    fields = list(node.schema["properties"])
+    # In `{name:value}` or `NAME=value` the value is part of the key, and must not be repeated.
+    name, *rest = re.split(r"[:=]", key, maxsplit=1)
+    meant: FieldPath | None
+    if rest and name in fields:
+        meant, advice = (*node.path, name), f"write `{name}: VALUE`, with a colon and a space"
+    else:
+        misplaced = _find_misplaced(node, name)
+        similar = closest(name, [field for field in fields if field != name])
+        if misplaced and not (similar and similar.lower().rstrip("s") == name.lower().rstrip("s")):
+            meant, advice = misplaced, indentation_advice(misplaced)
+        elif similar:
+            meant, advice = (*node.path, similar), f"did you mean {similar}?"
+        else:
+            meant, advice = None, _fields_advice(fields, node)
+    return Mistake((*node.path, name), f"unknown field; {advice}", Cause.UNKNOWN_FIELD, meant)
+
+
+def _find_misplaced(node: Node, name: str) -> FieldPath | None:
+    """Returns the nearest place above or below the node that has a field of this name."""
+    places: list[FieldPath] = []
+    pending: deque[tuple[FieldPath, Schema, Any]] = deque([((), node.schema, node.value)])
+    while pending:
+        steps, schema, value = pending.popleft()
+        for field, child in schema.get("properties", {}).items():
+            is_written = isinstance(value, dict) and field in value
+            if field == name:
+                places.append((*node.path, *steps, name))
+            elif (is_written or field in ("spec", "metadata")) and len(steps) < MAX_MISPLACED_DEPTH:
+                pending.append(((*steps, field), child, value[field] if is_written else None))
+    ancestor = node.parent
+    while ancestor is not None:
+        if name in ancestor.schema.get("properties", {}) and name not in ("kind", "spec"):
+            places.append((*ancestor.path, name))
+        ancestor = ancestor.parent
+    return min(places, key=lambda place: abs(len(place) - len(node.path) - 1), default=None)
