@@ -16,6 +16,7 @@ SHOP_SEEDS ?= 60
 KIND_CLUSTER ?= faultlab
 KIND_TESTS ?= e2e or kind or parity
 ARM64 ?=
+TEST_REPORTS := build/tests
 
 # Tests start Python many times, and without its caches each start compiles the same modules again.
 unexport PYTHONDONTWRITEBYTECODE
@@ -40,7 +41,7 @@ images: install ## Fetch the servers that scenarios and tests run; with Go, buil
 
 # Tests run on the nearest version of etcd that is at hand, and the kind cluster on the pinned one.
 servers: install
-	$(BIN)/faultlab images pull --no-build
+	@if $(BIN)/python -c 'import sys; sys.exit(sys.platform != "linux")'; then $(BIN)/faultlab images pull --no-build; fi
 
 demo: $(VENV)/.runs ## Cut the leader off, watch it fail over, read the verdict (SCENARIO=NAME or FILE for another one)
 	@$(BIN)/python tools/demo.py $(SCENARIO) $(if $(OUT),--out $(OUT)) $(if $(filter no,$(OPEN)),--no-open)
@@ -50,11 +51,14 @@ quick: install ## Lint, types and the unit tests that are not marked slow: for e
 	$(BIN)/pytest -q -n 2 --dist worksteal -m "not (slow or soak or e2e or extended)" tests/unit
 
 # The simulations run in virtual time, so they can make do with the CPU time that the other tests leave.
-test: install ## Units, simulations and end-to-end tests
-	@$(BIN)/python tools/beside.py "$(MAKE) --no-print-directory sim" "$(MAKE) --no-print-directory -j 1 unit e2e"
+test: install ## Units, simulations and end-to-end tests; ends by saying what this machine had to skip
+	@$(BIN)/python tools/beside.py "$(MAKE) --no-print-directory sim" \
+	  "$(MAKE) --no-print-directory -j 1 unit e2e PYTEST_SUMMARY=-rfE"
+	@$(BIN)/python tools/skipped_tests.py $(TEST_REPORTS)/unit.xml $(TEST_REPORTS)/e2e.xml
 
 unit: servers ## Only the tests that need no world, three at a time, as many of them wait
-	$(BIN)/pytest -n 3 --dist worksteal -m "not soak and not e2e and not extended" tests/unit
+	$(BIN)/pytest -n 3 --dist worksteal -m "not soak and not e2e and not extended" tests/unit \
+	  --junitxml $(TEST_REPORTS)/unit.xml $(PYTEST_SUMMARY)
 
 sim: install ## Simulated disasters, SEEDS=300 of them: invariants, and the situations that must have come up
 	$(BIN)/faultlab sim raft --seeds $(SEEDS) --all-marks
@@ -75,7 +79,8 @@ parity-record-kubelet: install ## Record how kind's kubelet reports pods, which 
 	$(BIN)/python -m tests.parity.kubelet kind-$(KIND_CLUSTER)
 
 e2e: servers ## Only the tests that run the embedded world: in two or three worlds at a time, as they mostly wait
-	$(BIN)/pytest -n auto --dist loadgroup -m "e2e and not soak and not extended" tests/e2e
+	$(BIN)/pytest -n auto --dist loadgroup -m "e2e and not soak and not extended" tests/e2e \
+	  --junitxml $(TEST_REPORTS)/e2e.xml $(PYTEST_SUMMARY)
 
 extended: servers ## What CI runs beside `make test`: tests on a real kube-apiserver, and slow end-to-end variants
 	$(BIN)/pytest -n 3 --dist loadfile -m "(parity or extended) and not soak" tests/parity tests/unit/charts \

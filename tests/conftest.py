@@ -2,6 +2,7 @@
 
 import gc
 import signal
+import sys
 from collections.abc import Callable, Generator
 from contextlib import ExitStack
 
@@ -19,6 +20,8 @@ def pytest_configure(config: pytest.Config) -> None:
     A shell's background job ignores SIGINT, and so would every program that a test wants to interrupt.
     """
     end_descendants_with_me()
+    if sys.platform != "linux":
+        config.pluginmanager.import_plugin("tests.support.linux_only")
     if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if hasattr(config, "workerinput"):  # One of several workers of pytest-xdist.

@@ -20,9 +20,10 @@ def main(scenario: str, *options: str) -> None:
     command = [faultlab, "run", scenario, *options]
     obstacle = find_obstacle() if scenario == DEFAULT_SCENARIO else None
     if obstacle:
-        print(f"The demo runs in the simulator, because {obstacle.reason}.")
-        print(f"For real processes: {obstacle.remedy}\n", flush=True)
-        command += ["--world", "simulation"]
+        notice = f"This demo runs in the simulator, because {obstacle.reason}."
+        advice = f"For real processes: {obstacle.remedy}"
+        print(notice, advice, sep="\n", end="\n\n", flush=True)
+        command += ["--world", "simulation", "--next-step", advice]
     os.execv(faultlab, command)
 
 

@@ -15,6 +15,7 @@ from faultlab_cli.cluster.kube import Kube, connect
 from faultlab_embedded import world
 
 from tests.e2e.lab import EFFECTS, Lab, plain_environment
+from tests.support.platforms import require_namespaces
 from tests.support.polling import wait_until
 
 LIST_TABLES = """
@@ -45,6 +46,7 @@ class EmbeddedLab(Lab):
 
     def __init__(self, home: Path, **settings: str) -> None:
         """`settings`: further variables of every command's environment."""
+        require_namespaces()
         environment = plain_environment() | {"FAULTLAB_HOME": str(home)} | settings
         environment.pop("KUBECONFIG", None)
         super().__init__(environment)

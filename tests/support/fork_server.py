@@ -80,8 +80,13 @@ class ForkServer:
         *,
         cwd: Path | None = None,
         env: Mapping[str, str] | None = None,
-    ) -> Process:
+    ) -> Process | subprocess.Popen[bytes]:
         """Starts the program as `python -c PROGRAM ARGUMENTS` would. Call it from one thread at a time."""
+        if sys.platform != "linux":  # macOS has no SOCK_SEQPACKET, and forking is unsafe there.
+            command = [sys.executable, "-c", "\n".join(self._code), *arguments]
+            return subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=stdout, stderr=stderr, cwd=cwd, env=env
+            )
         request = {
             "arguments": [str(each) for each in arguments],
             "cwd": str(cwd or Path.cwd()),

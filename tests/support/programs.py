@@ -5,6 +5,8 @@ from functools import cache
 
 from faultlab_embedded.images.resolver import Resolver
 
+from tests.support.platforms import require_linux
+
 REDIS = "redis:7.2.11-bookworm"
 ETCD = "quay.io/coreos/etcd:v3.6.17"
 
@@ -12,5 +14,6 @@ ETCD = "quay.io/coreos/etcd:v3.6.17"
 @cache
 def executable(image: str, name: str = "") -> str:
     """Returns the path of the image's server, or of its tool `name`."""
+    require_linux()
     with ThreadPoolExecutor(1) as thread:  # Fetching runs an event loop, and the caller may be in one.
         return thread.submit(Resolver().resolve, image).result().executable(name)

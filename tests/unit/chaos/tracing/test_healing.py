@@ -24,6 +24,7 @@ from faultlab_chaos.linux_calls import pidfd_open, pidfd_send_signal
 from faultlab_chaos.tracing.architectures import NATIVE
 from faultlab_chaos.tracing.processes import tree_of
 
+from tests.support.platforms import require_namespaces
 from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program, until
 
 AGENT = """
@@ -117,8 +118,7 @@ def test_disk_pause_and_clock_faults_overlap_and_heal_one_by_one(
 
 
 def test_a_traced_pid_1_still_dies_of_a_segmentation_fault(node: Node) -> None:
-    if subprocess.run(["unshare", "-Urpf", "true"], check=False).returncode:
-        pytest.skip("no user namespaces here")
+    require_namespaces()
     code = "import ctypes; print(0, flush=True); input(); ctypes.string_at(0)"
     program = node.start(command=["unshare", "-Urpf", "--kill-child", sys.executable, "-ISc", code])
     program.receive()

@@ -14,8 +14,9 @@ from typing import Any
 import pytest
 import yaml
 
-from faultlab_embedded.world import NamespacesForbidden, WorldInfo, default_table, down, up
+from faultlab_embedded.world import WorldInfo, default_table, down, up
 
+from tests.support.platforms import require_namespaces
 from tests.support.polling import wait_until
 
 IMAGE = "faultlab/faultlab:0.1.0"
@@ -102,10 +103,8 @@ class Api:
 
 def start(home: Path, **options: Any) -> Api:
     """A world in `home`; skips where the machine forbids namespaces."""
-    try:
-        return Api(up(home, **{"images": default_table("faultlab/faultlab:*"), **options}))
-    except NamespacesForbidden as error:
-        pytest.skip(str(error))
+    require_namespaces()
+    return Api(up(home, **{"images": default_table("faultlab/faultlab:*"), **options}))
 
 
 @pytest.fixture(scope="module")

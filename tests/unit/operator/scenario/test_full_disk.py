@@ -15,6 +15,7 @@ from faultlab_operator.members import LoadsHub
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
 
 from tests.support import ROOT
+from tests.support.platforms import require_namespaces
 from tests.unit.operator.scenario.surroundings import Lab, run
 
 PROGRAM = f"{__package__}.full_disk"
@@ -28,6 +29,7 @@ MOMENTS = ("WarmUp", "Settle", "Check")
 @pytest.fixture(scope="module")
 def outcomes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
     """What runs were when their disk was full, and how they ended, by the moment."""
+    require_namespaces()
     disk = str(tmp_path_factory.mktemp("disk"))
     done = subprocess.run(
         [

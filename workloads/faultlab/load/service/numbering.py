@@ -3,7 +3,9 @@
 import fcntl
 import hashlib
 import os
-from typing import Final
+import sys
+import tempfile
+from typing import BinaryIO, Final
 
 from faultlab.linux_calls import memfd_create
 from faultlab.masking import PLACEHOLDER, Numbering
@@ -14,6 +16,12 @@ _DIGEST_BYTES: Final = 8
 _RECORD_BYTES: Final = 2 * _DIGEST_BYTES
 
 
+def _open_anonymous_file() -> BinaryIO:
+    if sys.platform == "linux":  # A pod may have no folder that it can write to.
+        return open(memfd_create("numbering"), "r+b", buffering=0)
+    return tempfile.TemporaryFile(buffering=0)
+
+
 class SharedNumbering:
     """A `Numbering` that is shared with the processes which are forked after it was made.
 
@@ -22,7 +30,7 @@ class SharedNumbering:
     """
 
     def __init__(self) -> None:
-        self._file = open(memfd_create("numbering"), "r+b", buffering=0)  # noqa: SIM115
+        self._file = _open_anonymous_file()
         fcntl.fcntl(self._file, fcntl.F_SETFL, os.O_APPEND)
         self._read_bytes = 0
         self._numbering = Numbering()

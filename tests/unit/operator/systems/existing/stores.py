@@ -1,16 +1,15 @@
 """Real Redis, etcd and PostgreSQL servers on loopback, one address each, as pods have them."""
 
 import asyncio
-import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
 from tests.support.free_ports import free_port
+from tests.support.platforms import without_root
 from tests.support.programs import ETCD, REDIS, executable
 
 POSTGRES = "postgres:18-bookworm"
-NOT_ROOT = ("unshare", "--user", "--map-user=nobody") if os.geteuid() == 0 else ()
 """PostgreSQL refuses to run as root."""
 
 
@@ -28,7 +27,9 @@ class Stores:
 
     async def postgres(self, address: str, port: int, data: Path, *settings: str) -> None:
         listens = ("-h", address, "-p", str(port), "-k", "", "-F")
-        await self._run(address, port, *NOT_ROOT, executable(POSTGRES), "-D", str(data), *listens, *settings)
+        await self._run(
+            address, port, *without_root(), executable(POSTGRES), "-D", str(data), *listens, *settings
+        )
 
     async def etcd_with_tls(self, address: str, port: int, *settings: str) -> None:
         """One member; it may not serve yet."""

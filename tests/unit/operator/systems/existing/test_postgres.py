@@ -21,9 +21,10 @@ from faultlab_operator.systems.existing.resource import ExistingSystemSpec
 from faultlab_operator.systems.existing.selection import ExternalPod, check_selector
 from faultlab_operator.systems.existing.server_status import Login
 
+from tests.support.platforms import without_root
 from tests.support.polling import until
 from tests.support.programs import executable
-from tests.unit.operator.systems.existing.stores import NOT_ROOT, POSTGRES, Stores, free_port, stores_in
+from tests.unit.operator.systems.existing.stores import POSTGRES, Stores, free_port, stores_in
 
 PRIMARY, REPLICA = "127.78.5.1", "127.78.5.2"
 APP = Login("app", "right")
@@ -54,7 +55,14 @@ def sql(address: str, port: int, statement: str) -> list[Any]:
 async def start(stores: Stores, folder: Path, port: int) -> str:
     """Returns the CA's certificate."""
     data = folder / "primary"
-    initdb = [*NOT_ROOT, executable(POSTGRES, "initdb"), "-NU", "postgres", "--wal-segsize=1", str(data)]
+    initdb = [
+        *without_root(),
+        executable(POSTGRES, "initdb"),
+        "-NU",
+        "postgres",
+        "--wal-segsize=1",
+        str(data),
+    ]
     await asyncio.to_thread(subprocess.run, initdb, check=True, capture_output=True)
     rules = "host all,replication postgres all trust\nhost all app all scram-sha-256\n"
     (data / "pg_hba.conf").write_text(rules)

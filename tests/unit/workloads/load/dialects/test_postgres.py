@@ -35,13 +35,13 @@ from faultlab.load.login import Login
 from faultlab.load.workloads import list_transactions
 
 from tests.support.free_ports import free_port
+from tests.support.platforms import without_root
 from tests.support.polling import wait_until
 from tests.support.programs import executable
 from tests.unit.workloads.load.stores import Load
 
 IMAGE = "postgres:18-bookworm"
 # PostgreSQL refuses to run as root.
-AS_USER = ["unshare", "--user", "--map-user=nobody"] if os.geteuid() == 0 else []
 LONG_S = 20
 
 
@@ -75,7 +75,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     folder = tmp_path_factory.mktemp("postgres")
     primary, replica = (PeerAddress(name, "127.0.0.1", free_port()) for name in ("primary", "replica"))
     data = folder / "primary"
-    initdb = [*AS_USER, executable(IMAGE, "initdb"), "-NU", "postgres", "--wal-segsize=1", data]
+    initdb = [*without_root(), executable(IMAGE, "initdb"), "-NU", "postgres", "--wal-segsize=1", data]
     subprocess.run(initdb, check=True, capture_output=True)
     (data / "pg_hba.conf").write_text(
         "host all,replication postgres all trust\nhost all all all scram-sha-256\n"
@@ -89,7 +89,15 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     settings += ["--wal_retrieve_retry_interval=50ms"]
     servers = [
         subprocess.Popen(
-            [*AS_USER, executable(IMAGE), "-D", folder / each.name, "-p", str(each.client_port), *settings],
+            [
+                *without_root(),
+                executable(IMAGE),
+                "-D",
+                folder / each.name,
+                "-p",
+                str(each.client_port),
+                *settings,
+            ],
             stderr=subprocess.DEVNULL,
         )
         for each in (primary, replica)

@@ -19,6 +19,7 @@ from faultlab.systems.postgres.server import LocalServer
 from faultlab_operator.systems.postgres.plan import server_settings
 from faultlab_operator.systems.postgres.resource import SERVER_IMAGE, ReplicatedStoreSpec
 
+from tests.support.platforms import without_root
 from tests.support.programs import executable
 
 pytestmark = pytest.mark.slow
@@ -29,12 +30,16 @@ def server() -> Iterator[LocalServer]:
     with tempfile.TemporaryDirectory() as folder:  # The path of a socket must be short.
         Path(folder, "key").write_text("secret")
         path = f"{Path(executable(SERVER_IMAGE)).parent}:{os.environ['PATH']}"
-        as_user = ["unshare", "--user", "--map-user=nobody"] if os.geteuid() == 0 else []
         script = files("faultlab_operator.systems.postgres") / "server.sh"
         smallest = ReplicatedStoreSpec(replicas=2, replication="sync", max_connections=10)
         settings = server_settings(smallest, "demo") | {"listen_addresses": "", "fsync": "off"}
         process = subprocess.Popen(
-            [*as_user, "bash", str(script), *(f"--{name}={value}" for name, value in settings.items())],
+            [
+                *without_root(),
+                "bash",
+                str(script),
+                *(f"--{name}={value}" for name, value in settings.items()),
+            ],
             env={"PATH": path, "VOLUME": folder, "RUN_DIR": folder, "PASSWORD_FILE": f"{folder}/key"},
         )
         member = PeerAddress("a", "127.0.0.1")

@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -15,6 +14,7 @@ from faultlab.systems.raft.node import raft_node as node_module
 from faultlab.systems.raft.node import requests as requests_module
 from faultlab.systems.raft.node import snapshotting
 
+from tests.support.platforms import require_namespaces
 from tests.unit.workloads.systems.raft.node.raft_trio import Answer, Trio
 
 if TYPE_CHECKING:
@@ -179,8 +179,8 @@ def test_acknowledgements_go_out_only_after_the_sync_unless_that_guard_is_off(
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(shutil.which("unshare") is None, reason="no unshare")
 def test_a_full_disk_ends_the_member_and_says_so(tmp_path: Path, make_cluster: MakeCluster) -> None:
+    require_namespaces()
     cluster = make_cluster(1, snapshotLogBytes=4_000_000)
     cluster.kill(0)
     data, config = cluster.data_dir(0), cluster.config_path(0)
