@@ -32,6 +32,9 @@ jobs:
         with:
           go-version: stable
           cache: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - name: Allow user namespaces, and enough file watches for four nodes
         run: |
           sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
