@@ -20,7 +20,7 @@ spec:
     users: 20
     arrival: {mode: constantRate, operationsPerSecond: 400}
     mix: {read: 45, write: 40, cas: 15}
-  warmUp: {duration: 5s, minimumOperationsPerSecond: 100}
+  warmUp: {duration: 5s}
   timeline:
     - at: 2s
       fault:

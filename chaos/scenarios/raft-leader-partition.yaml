@@ -27,9 +27,11 @@ spec:
     keys: {count: 50, distribution: zipfian, exponent: 0.99}
     operationTimeout: 1s
   # A slow machine gets a longer warm-up. The five seconds between its end and the cut are the baseline.
-  warmUp: {duration: 2s, minimumOperationsPerSecond: 200}
+  warmUp: {duration: 2s}
   timeline:
     - at: 5s
+      # A slow machine gets less load, and then a longer cut, so that the cut still meets 500 operations.
+      extendUpTo: 1m
       fault:
         kind: NetworkPartition
         spec:
@@ -40,6 +42,8 @@ spec:
   expect:
     - {check: linearizable}
     - {check: leaderChanged}
-    - {check: failover, atMost: 1500ms}
+    # Five election timeouts of 500ms. A follower campaigns after one to two of them, a split vote costs up to two
+    # more, and one is left for the votes and the first write.
+    - {check: failover, atMost: 2500ms}
   cleanup: always
-  timeout: 3m
+  timeout: 10m

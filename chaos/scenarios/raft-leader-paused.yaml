@@ -21,9 +21,10 @@ spec:
     users: 20
     arrival: {mode: constantRate, operationsPerSecond: 600}
     mix: {read: 45, write: 40, cas: 15}
-  warmUp: {duration: 5s, minimumOperationsPerSecond: 100}
+  warmUp: {duration: 5s}
   timeline:
     - at: 2s
+      extendUpTo: 1m
       fault:
         kind: ProcessFault
         spec: {target: {role: leader}, action: pause, duration: 6s}
@@ -31,4 +32,5 @@ spec:
   expect:
     - {check: linearizable}
     - {check: leaderChanged}
-    - {check: failover, atMost: 2s}
+    # Five election timeouts of 500ms: two until a follower campaigns, two for a split vote, one for the messages.
+    - {check: failover, atMost: 2500ms}

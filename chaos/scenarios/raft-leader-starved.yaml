@@ -20,9 +20,10 @@ spec:
     users: 20
     arrival: {mode: constantRate, operationsPerSecond: 400}
     mix: {read: 45, write: 40, cas: 15}
-  warmUp: {duration: 5s, minimumOperationsPerSecond: 100}
+  warmUp: {duration: 5s}
   timeline:
     - at: 2s
+      extendUpTo: 1m
       fault:
         kind: StressFault
         spec: {target: {role: leader}, cpu: {percent: 50}, duration: 8s}

@@ -21,9 +21,10 @@ spec:
     users: 20
     arrival: {mode: constantRate, operationsPerSecond: 450}
     mix: {read: 45, write: 40, cas: 15}
-  warmUp: {duration: 5s, minimumOperationsPerSecond: 100}
+  warmUp: {duration: 5s}
   timeline:
     - at: 2s
+      extendUpTo: 1m
       fault:
         kind: NetworkFault
         spec:

@@ -32,13 +32,13 @@ def _assert_a_leader_fell(verdict: dict[str, Any], out: Path) -> None:
     assert sum(verdict["operations"].values()) >= 3000
     (failover,) = (check for check in verdict["checks"] if check["name"] == "failover")
     assert failover["result"] == "pass"
-    assert "1500ms expected" in failover["message"]
+    assert "2500ms expected" in failover["message"]
     if verdict["failoverMs"] is None:
         # The bound is proven at any rate, but an exact figure takes 200 writes a second.
         assert "below 200 writes/s" in verdict["notStated"]["failover"]
         assert any(note.startswith("This machine managed") for note in verdict["notes"])
     else:
-        assert 0 < verdict["failoverMs"] <= 1500
+        assert 0 < verdict["failoverMs"] <= 2500
         assert verdict["unavailabilityMs"] >= 0
     assert verdict["leaderBefore"] != verdict["leaderAfter"]
     assert len(verdict["terms"]) >= 2
@@ -87,7 +87,7 @@ def test_the_demo_passes_ten_times_in_a_row(world_lab: Lab, tmp_path: Path) -> N
     for number in range(10):
         code, verdict = world_lab.run(DEMO, tmp_path / str(number))
         assert code == 0, verdict.get("reasons")
-        assert verdict["failoverMs"] <= 1500
+        assert verdict["failoverMs"] <= 2500
         assert_story_is_true(tmp_path / str(number), verdict)
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
-from faultlab_chaos.contract.cpu import CpuCounters, ReadCpu
+from faultlab_chaos.contract.cpu import CpuCounters, ReadCpu, RunQueue
 from faultlab_chaos.tracing.processes import tree_of
 
 _TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
@@ -20,6 +20,7 @@ def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc
             with suppress(OSError):
                 pod_of_network[_network(proc, container.pid)] = pod.name
     pods_s = dict.fromkeys(pod_of_network.values(), 0.0)
+    pids: dict[str, list[int]] = {pod_name: [] for pod_name in pods_s}
     agent_s, of_agent = 0.0, tree_of(os.getpid())
     for pid in (int(name) for name in os.listdir(proc) if name.isdigit()):
         with suppress(OSError):  # It has just ended.
@@ -27,6 +28,7 @@ def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc
                 agent_s += _used_s(proc, pid)
             elif (pod_name := pod_of_network.get(_network(proc, pid))) is not None:
                 pods_s[pod_name] += _used_s(proc, pid)
+                pids[pod_name].append(pid)
     stat = {name: values for name, *values in map(str.split, (proc / "stat").read_text().splitlines())}
     # Interrupts are left out: most are the run's own packets, and no process is charged for them.
     user, nice, system, _idle, _iowait, _irq, _softirq, steal = map(int, stat["cpu"][:8])
@@ -39,6 +41,7 @@ def read_cpu(finder: ContainerFinder, request: ReadCpu, proc: Path = Path("/proc
         runnable=int(stat["procs_running"][0]) - 1,
         agent_s=agent_s,
         pods_s=pods_s,
+        run_queues={pod_name: _run_queue(proc, pod_pids) for pod_name, pod_pids in pids.items()},
     )
 
 
@@ -50,6 +53,19 @@ def _used_s(proc: Path, pid: int) -> float:
     """With the children that it has reaped, so that a server which forks for each request counts whole."""
     fields = (proc / str(pid) / "stat").read_bytes().rpartition(b")")[2].split()
     return sum(map(int, fields[11:15])) / _TICKS_PER_S
+
+
+def _run_queue(proc: Path, pids: list[int]) -> RunQueue:
+    """Sums over all threads of the processes. A kernel without CONFIG_SCHED_INFO gives zeros."""
+    waited_ns = timeslices = 0
+    for pid in pids:
+        with suppress(OSError):  # The process has just ended.
+            for thread in os.listdir(f"{proc}/{pid}/task"):
+                with suppress(OSError), open(f"{proc}/{pid}/task/{thread}/schedstat", "rb") as file:
+                    _, thread_waited_ns, thread_timeslices = map(int, file.read().split())
+                    waited_ns += thread_waited_ns
+                    timeslices += thread_timeslices
+    return RunQueue(waited_ns / 1e9, timeslices)
 
 
 def _waiting_s(proc: Path) -> float | None:

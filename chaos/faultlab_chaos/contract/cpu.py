@@ -11,6 +11,15 @@ class ReadCpu(msgspec.Struct, frozen=True, rename="camel"):
     pods: Annotated[tuple[PodRef, ...], msgspec.Meta(max_length=1024)]
 
 
+class RunQueue(msgspec.Struct, frozen=True, rename="camel"):
+    """The scheduler's totals for some threads, from `/proc/PID/task/TID/schedstat`."""
+
+    waited_s: float
+    """The time in which they were ready to run, and had no CPU."""
+    timeslices: int
+    """How often they got a CPU."""
+
+
 class CpuCounters(msgspec.Struct, frozen=True, rename="camel"):
     """Counters in seconds, of which only differences mean something."""
 
@@ -30,3 +39,5 @@ class CpuCounters(msgspec.Struct, frozen=True, rename="camel"):
     pods_s: dict[str, float]
     """The CPU time of all containers, by the pod's name; it drops when one ends. Pods that have no process
     are left out."""
+    run_queues: dict[str, RunQueue] = {}
+    """By the pod's name; it drops when a thread ends. Empty from an older agent."""

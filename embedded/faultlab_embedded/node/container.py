@@ -9,6 +9,7 @@ import secrets
 import signal
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -17,7 +18,7 @@ from faultlab_embedded.images.cache import in_use
 from faultlab_embedded.images.errors import ImageError
 from faultlab_embedded.images.image import Image
 from faultlab_embedded.kinds.podspec import is_sidecar
-from faultlab_embedded.node import logs, priority
+from faultlab_embedded.node import logs
 from faultlab_embedded.node.attachment import Attachment, Audience
 from faultlab_embedded.node.backoff import BackOff
 from faultlab_embedded.node.context import NodeContext
@@ -214,8 +215,14 @@ class ContainerRunner:
         self._event("Created", f"Created container: {self.state.name}")
         directory = state_file.prepare(self._context.run, container_id)
         created = partial(state_file.write, directory, self._around.pod["metadata"], self.state.name)
+        feed = self._audience.feed
         try:
-            process = self._process = await self._context.launcher.run(launch, self._audience.feed, created)
+            process = self._process = await self._context.priorities.start(
+                self._around.pod,
+                lambda niceness: self._context.launcher.run(
+                    replace(launch, niceness=niceness), feed, created
+                ),
+            )
         except StartFailed as error:
             state_file.remove(self._context.run, container_id)
             self.log.close()
@@ -444,7 +451,7 @@ class ContainerRunner:
             env={**self._env, **(more or {})},
             cwd=self._container.get("workingDir") or self._image.working_dir,
             no_new_privileges=security.get("allowPrivilegeEscalation") is False,
-            niceness=priority.niceness_of(self._around.pod),
+            niceness=self._context.priorities.niceness(self._around.pod),
         )
 
     # Files

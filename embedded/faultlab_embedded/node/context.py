@@ -12,6 +12,7 @@ from faultlab_embedded.network.bridge import Bridge
 from faultlab_embedded.network.proxy import ServiceProxy
 from faultlab_embedded.node.hosts import HostsKeeper
 from faultlab_embedded.node.paths import RUN_DIRECTORY
+from faultlab_embedded.node.priority import Priorities
 from faultlab_embedded.node.recorder import Recorder
 from faultlab_embedded.node.runtime.launch import Launcher
 from faultlab_embedded.node.runtime.pull import Puller
@@ -37,6 +38,7 @@ class NodeContext:
     access: Access
     api_port: int
     run: Path = RUN_DIRECTORY
+    priorities: Priorities = field(default_factory=Priorities)
     eager_probes: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Containers take turns at it: see `probes.verdicts`."""
 

@@ -1,19 +1,27 @@
 """Gives ordinary pods less CPU than critical ones, which must keep running while many others start.
 
-Without root there are no cgroups and no raising of priorities, so the ordinary pods are made nicer.
+Without root there are no cgroups and no raising of priorities, so the ordinary pods are made nicer. That
+also makes them yield to every other program on the machine, so it is done only on a crowded node.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+import os
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from faultlab_embedded.node.static import MIRROR
 
+if TYPE_CHECKING:
+    from faultlab_embedded.node.runtime.launch import Process
+
 ORDINARY_NICENESS: Final = 7
 """About a fifth of the normal weight. More would let the machine's other programs starve the pods."""
+MAX_UNCROWDED_CONTAINERS: Final = 8
+"""So few ordinary containers leave the critical ones enough CPU at equal weights."""
 _CRITICAL_CLASSES: Final = ("system-node-critical", "system-cluster-critical")
 _RETRY_S: Final = 0.05
 _MAX_RETRIES: Final = 1200
@@ -23,6 +31,55 @@ def niceness_of(pod: Mapping[str, Any]) -> int:
     """0 for the pods that kubelet counts as critical: static pods, and those of a system priority class."""
     static = MIRROR in (pod["metadata"].get("annotations") or {})
     return 0 if static or pod["spec"].get("priorityClassName") in _CRITICAL_CLASSES else ORDINARY_NICENESS
+
+
+class Priorities:
+    """Chooses the niceness of a node's containers by how many there are."""
+
+    def __init__(self) -> None:
+        self._ordinary = 0
+        """The ordinary containers that are starting or running."""
+        self._at_full_weight: dict[int, Process] = {}
+
+    def niceness(self, pod: Mapping[str, Any]) -> int:
+        """Returns the niceness for a new process of the pod."""
+        return niceness_of(pod) if self._is_crowded else 0
+
+    async def start(self, pod: Mapping[str, Any], launch: Callable[[int], Awaitable[Process]]) -> Process:
+        """Starts a container of the pod by calling `launch` with its niceness.
+
+        Once the node is crowded, the earlier containers are made as nice. That cannot be undone without root.
+        """
+        if not niceness_of(pod):
+            return await launch(0)
+        self._ordinary += 1
+        niceness = self.niceness(pod)
+        self._renice_if_crowded()
+        try:
+            process = await launch(niceness)
+        except BaseException:
+            self._ordinary -= 1
+            raise
+        if not niceness:
+            self._at_full_weight[process.pid] = process
+        process.exited.add_done_callback(lambda _: self._forget(process))
+        self._renice_if_crowded()
+        return process
+
+    @property
+    def _is_crowded(self) -> bool:
+        return self._ordinary > MAX_UNCROWDED_CONTAINERS
+
+    def _forget(self, process: Process) -> None:
+        self._ordinary -= 1
+        self._at_full_weight.pop(process.pid, None)
+
+    def _renice_if_crowded(self) -> None:
+        while self._is_crowded and self._at_full_weight:
+            pid, process = self._at_full_weight.popitem()
+            with suppress(OSError):  # The process has just ended.
+                os.setpriority(os.PRIO_PGRP, pid, os.nice(0) + ORDINARY_NICENESS)
+            renice_session(pid, ORDINARY_NICENESS, process.exited)
 
 
 def renice_session(pid: int, niceness: int, exited: asyncio.Future[int], retries: int = _MAX_RETRIES) -> None:

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from faultlab_embedded.images.image import Image
-from faultlab_embedded.node import priority
 from faultlab_embedded.node.context import NodeContext
 from faultlab_embedded.node.environment import container_environment, expand, service_links
 from faultlab_embedded.node.runtime.launch import Launch
@@ -85,7 +84,6 @@ def launch_of(context: NodeContext, around: PodSurroundings, container: Object, 
         read_only=read_only,
         privileged=bool(security.get("privileged")),
         no_new_privileges=security.get("allowPrivilegeEscalation") is False,
-        niceness=priority.niceness_of(pod),
         stdin=bool(container.get("stdin")),
         terminal=bool(container.get("tty")),
     )

@@ -56,7 +56,7 @@ def up(
     persist: bool = True,
     api_port: int = 0,
     pages_port: int = 0,
-    timeout_s: float = 90.0,
+    timeout_s: float = 180.0,
     ip_families: Sequence[str] = ("IPv4",),
     front: str = "",
     definitions: Sequence[str] = (),

@@ -30,8 +30,8 @@ PAUSE_S = 0.25
 """The retry interval."""
 FIRST_PAUSES_S = 0.05
 """The interval at the beginning of a wait: the operator of a new embedded world is about to be ready."""
-READY_TIMEOUT_S = 60.0
-"""An operator that is starting is waited for this long."""
+READY_TIMEOUT_S = 180.0
+"""An operator that is starting is waited for this long. On a busy machine it can need over a minute."""
 ANNOUNCE_WAIT_AFTER_S = 3.0
 """A shorter wait is not worth a line."""
 FETCH_SILENCE_S = 60.0

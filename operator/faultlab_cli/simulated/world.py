@@ -125,8 +125,10 @@ class SimulatedWorld:
                 self._supervisor.start()
             case ApplyLoad() if self._users is None:
                 self._start_load()
-            case CreateFault(index, name):
+            case CreateFault(index, name, _, duration):
                 fault = fault_manifest(self.scenario, index, name, self.seed)
+                if duration is not None:
+                    fault["spec"]["duration"] = duration
                 self._faults.create(name, fault, self.seed + index)
             case HealFault(name):
                 self._faults.heal(name)

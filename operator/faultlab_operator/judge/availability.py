@@ -22,6 +22,8 @@ from faultlab_operator.judge.doubts import Reason
 
 MINIMUM_WRITES_PER_S = 200.0
 """Below this, the gaps between writes are too coarse for a failover or an unavailability in ms."""
+MIN_BASELINE_WRITES = 20
+"""Fewer writes do not show how long the gaps between them can be."""
 
 
 @dataclass(frozen=True)
@@ -58,6 +60,10 @@ class Measure:
     """An upper bound, if writes were too sparse for a number: fewer writes only lengthen a gap."""
     fault_ns: int | None = None
     """When the fault began of which it was measured."""
+    outage: Window | None = None
+    """The time that was measured, if the history shows both of its ends."""
+    at_least_ms: float | None = None
+    """Beside `at_most_ms`: what is left of the gap without the part that sparse writes can account for."""
 
 
 def due_within(operations: Sequence[Operation], window: Window) -> Iterator[Operation]:
@@ -87,6 +93,21 @@ def offered_enough(operations: Sequence[Operation], steady: Window) -> str | Non
     )
 
 
+def resolution_ms(operations: Sequence[Operation], steady: Window) -> float | None:
+    """Returns how much sparse writes can lengthen a measured outage; None if there are too few to tell.
+
+    Each of its two ends can be off by a gap between writes, and a fault that cuts off half of the clients
+    doubles these gaps.
+    """
+    acknowledged = totals(operations).acknowledged
+    times = acknowledged[
+        bisect_left(acknowledged, steady.start_ns) : bisect_left(acknowledged, steady.end_ns)
+    ]
+    if len(times) < MIN_BASELINE_WRITES:
+        return None
+    return 4 * max(later - earlier for earlier, later in pairwise(times)) / NS_PER_MS
+
+
 def failover(operations: Sequence[Operation], injected_ns: int) -> Measure:
     """From the completion of the old leader's last ok write to that of a later leader's first.
 
@@ -111,9 +132,13 @@ def failover(operations: Sequence[Operation], injected_ns: int) -> Measure:
             f"writes of the leader of term {old_term} still succeeded {(last - first) / NS_PER_MS:.0f} ms "
             "after the first of a later leader: there was no moment at which one took over",
         )
-    return Measure(
-        (first - last) / NS_PER_MS, f"from the last ok write of term {old_term} to the first after"
+    return measure_outage(
+        Window(last, first), f"from the last ok write of term {old_term} to the first after"
     )
+
+
+def measure_outage(outage: Window, reason: str) -> Measure:
+    return Measure(outage.length_ns / NS_PER_MS, reason, outage=outage)
 
 
 def _failover_by_member(writes: Mapping[str | None, Sequence[int]], injected_ns: int) -> Measure:
@@ -135,9 +160,9 @@ def _failover_by_member(writes: Mapping[str | None, Sequence[int]], injected_ns:
     new, first = min(after.items(), key=lambda item: item[1])
     if writes[old][-1] < first:
         reason = f"from the last ok write of {old} to the first of {new}"
-        return Measure((first - writes[old][-1]) / NS_PER_MS, reason)
+        return measure_outage(Window(writes[old][-1], first), reason)
     reason = f"from the last ok write before the fault to the first of {new}"
-    return Measure((first - last) / NS_PER_MS, f"{reason}, while {old} went on")
+    return measure_outage(Window(last, first), f"{reason}, while {old} went on")
 
 
 def unavailability(operations: Sequence[Operation], fault: Window) -> Measure:
@@ -148,8 +173,7 @@ def unavailability(operations: Sequence[Operation], fault: Window) -> Measure:
     silence = longest_write_gap(operations, fault)
     if silence is None:
         return Measure(None, "no writes were offered")
-    length_ms = (silence.end_ns - silence.start_ns) / NS_PER_MS
-    return Measure(length_ms, "the longest stretch around the fault without a write that succeeded")
+    return measure_outage(silence, "the longest stretch around the fault without a write that succeeded")
 
 
 def longest_write_gap(operations: Sequence[Operation], within: Window) -> Window | None:

@@ -21,6 +21,7 @@ from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.power_failures import unfollowed_writes
 from faultlab_operator.judge.replaced_pods import unrecovered
+from faultlab_operator.judge.starvation import busy_machine_doubts
 from faultlab_operator.judge.steady.audits import check_audits
 from faultlab_operator.judge.steady.catalog import AUDIT, OF_SERVICES, RECOVERED, check_of
 from faultlab_operator.judge.steady.unready import unready_doubts
@@ -63,7 +64,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
     checks = check_expectations(_expectations(record), findings)
     if not any(check.check == AUDIT.name for check in checks):
         checks += audits
-    doubts += tuple(unfollowed_writes(record, checks))
+    doubts += (*unfollowed_writes(record, checks), *busy_machine_doubts(checks))
     return Decision(
         verdict=_verdict(record, checks, doubts),
         checks=tuple(checks),

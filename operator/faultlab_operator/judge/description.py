@@ -99,7 +99,9 @@ def _reasons(record: RunRecord, decision: Decision) -> tuple[str, ...]:
         # That doubt has the cause of too few calls, and the check's own advice would mislead.
         checks = [check for check in checks if (check.check, check.result) != (AMPLIFICATION.name, "unknown")]
     violated = [f"{check.name}: {check.message}" for check in failures(checks)]
-    unknown = [f"{check.name} is unknown: {check.message}" for check in checks if check.result == "unknown"]
+    # A check that a busy machine left undecided is among the doubts already.
+    undecided = [check for check in checks if check.result == "unknown" and not check.busy_machine]
+    unknown = [f"{check.name} is unknown: {check.message}" for check in undecided]
     if record.aborted:
         others = [reason for reason in invalidity if reason != record.aborted]
         return (record.aborted, *violated, *others, *doubts, *unknown)

@@ -242,7 +242,7 @@ SLOW_WARM_UP: Final = Doubt(
     name="slowWarmUp",
     condition="The load stayed below `warmUp.minimumOperationsPerSecond`.",
     words="only {rate:.0f} operations/s succeeded while warming up; at least {minimum:.0f} are needed",
-    remedy="use more load or a longer warm-up",
+    remedy="close other programs, use more load, or lower `warmUp.minimumOperationsPerSecond`",
     invalidates=True,
 )
 MACHINE_TOO_SLOW: Final = Doubt(
@@ -253,12 +253,21 @@ MACHINE_TOO_SLOW: Final = Doubt(
     remedy="use a lower arrival.operationsPerSecond, or close what else runs on it",
     invalidates=True,
 )
+MACHINE_BUSY: Final = Doubt(
+    name="machineBusy",
+    condition="A bound on a time or a throughput cannot be decided, because other programs kept the machine "
+    "busy enough to explain what was measured.",
+    words="{check} is unknown: {message}",
+    remedy="close other programs and run it again, or add `--world simulation` if the scenario supports it",
+    invalidates=False,
+)
 TOO_FEW_OPERATIONS: Final = Doubt(
     name="tooFewOperations",
-    condition="A store got too few operations during a fault; usually 500 are needed.",
+    condition="A store got fewer operations during a fault than `minimumOperationsPerFault`, usually 500.",
     words="only {count} operations were invoked during {fault}; "
     "at least {minimum} are needed to say anything",
-    remedy="use more load or a longer fault",
+    remedy="use more load, allow a longer fault with `extendUpTo` beside its `at`, or lower "
+    "`minimumOperationsPerFault`",
     invalidates=True,
 )
 SIDE_WITHOUT_LOAD: Final = Doubt(

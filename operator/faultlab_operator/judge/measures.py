@@ -56,7 +56,21 @@ def take_all(run: Measured, windows: Sequence[FaultWindow], steady: Window) -> d
     }
     if sparse is None:
         return taken
-    return {name: Measure(None, sparse, at_most_ms=each.ms) for name, each in taken.items()}
+    resolution_ms = availability.resolution_ms(run.operations, steady)
+    return {name: _as_range(measure, sparse, resolution_ms) for name, measure in taken.items()}
+
+
+def _as_range(measure: Measure, reason: str, resolution_ms: float | None) -> Measure:
+    """Replaces the value of a measure from sparse writes by the bounds that they still prove."""
+    at_least_ms = None if measure.ms is None or resolution_ms is None else measure.ms - resolution_ms
+    return Measure(
+        None,
+        reason,
+        at_most_ms=measure.ms,
+        at_least_ms=at_least_ms,
+        fault_ns=measure.fault_ns,
+        outage=measure.outage,
+    )
 
 
 def not_measurable(reason: str) -> dict[str, Measure]:
@@ -106,7 +120,9 @@ def _failover_without_terms(run: Measured, fault: Window) -> Measure:
     length_ms = gap.length_ns / NS_PER_MS
     if gap.end_ns > max(totals(run.operations).acknowledged[-1:], default=0):
         return Measure(None, f"no write succeeded after {new} took over", longer_than_ms=length_ms)
-    return Measure(length_ms, f"the longest time without a lasting write until {new} took over from {old}")
+    return availability.measure_outage(
+        gap, f"the longest time without a lasting write until {new} took over from {old}"
+    )
 
 
 def _unavailability(run: Measured, fault: FaultWindow) -> Measure:

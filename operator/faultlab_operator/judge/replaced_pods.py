@@ -58,7 +58,7 @@ def _unready(name: str, record: RunRecord, fault: FaultRecord, machines: Machine
     window = Window(history_ns(record, fault.onset), history_ns(record, fault.healed_at))
     if BROKEN.isdisjoint(each.reason for each in unready) and machines.disturbed([window]):
         busy = machines.describe([window], "during the fault")
-        return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {busy}: {ADVICE}")
+        return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {busy}: {ADVICE}", busy_machine=True)
     return CheckRecord(
         name, "fail", 0, 0.0, message, damage=Damage(len(unready), "count", clause, (window.start_ns,))
     )

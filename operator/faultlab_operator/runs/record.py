@@ -69,6 +69,8 @@ class CpuReading(msgspec.Struct, frozen=True, array_like=True):
     waiting_s: float
     own_s: float
     outside_s: float
+    scheduling_delay_ms: float = 0.0
+    """Not a total: the median pod's mean wait for a CPU since the reading before. 0 if not measured."""
 
 
 class MachineCpu(msgspec.Struct, frozen=True):

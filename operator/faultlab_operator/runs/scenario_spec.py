@@ -84,6 +84,7 @@ class _Repeat(msgspec.Struct, frozen=True):
 
 
 class _FaultSpec(msgspec.Struct, frozen=True):
+    duration: str | None = None
     repeat: _Repeat = _Repeat()
 
 
@@ -98,6 +99,7 @@ class ChangeEntry(msgspec.Struct, frozen=True):
 class TimelineEntry(msgspec.Struct, frozen=True):
     fault: _Fault = _Fault()
     idle_target: bool = msgspec.field(default=False, name="idleTarget")
+    extend_up_to: str | None = msgspec.field(default=None, name="extendUpTo")
 
     @property
     def rounds(self) -> int:
@@ -145,6 +147,7 @@ class RecordedSpec(msgspec.Struct, frozen=True, rename="camel"):
     warm_up: WarmUp = WarmUp()
     timeline: tuple[TimelineEntry, ...] = ()
     nemesis: _Spec | None = None
+    minimum_operations_per_fault: int | None = None
     changes: tuple[ChangeEntry, ...] = ()
     expect: tuple[ExpectEntry, ...] = ()
     failures: tuple[str, ...] = ()

@@ -112,6 +112,9 @@ class KubernetesWorld:
             recovered_for=None if run.recovery.problem else run.recovery.index,
             lagging=run.recovery.problem,
             starting=any(each.state == "starting" for each in unready),
+            last_requests=run.last_periods.count(
+                scenario.spec, progress_of(scenario.status), load.status, self._services.clock.now()
+            ),
             holds_load=run.traffic.needs_head_start,
             awaits_relays=run.relays.holds_load,
             awaits_chatter=scenario.status.phase == "Check"
@@ -156,9 +159,12 @@ class KubernetesWorld:
             case BeginPlan():
                 offer = LoadOffer(begin=True)
                 await self._services.loads.offer(self._namespace, load_name(self._scenario), offer)
-            case CreateFault(index, name, begins_at):
+            case CreateFault(index, name, begins_at, duration):
                 system, left_out = self._run.recovered_system, self._run.left_out
                 manifest = fault_manifest(self._scenario, index, name, self._seed, system, left_out)
+                # A fault's spec is immutable, so a repeated action must not change the first choice.
+                if duration := self._run.fault_durations.setdefault(name, duration):
+                    manifest["spec"]["duration"] = duration
                 if begins_at is not None:
                     manifest["metadata"]["annotations"] = {BEGIN_AT: rfc3339(begins_at)}
                 await self._apply_ours(manifest["kind"], manifest)

@@ -68,13 +68,15 @@ def see_load(scenario: Scenario, cache: Cache, status: LoadStatus | None) -> Loa
         failed = status.message or "see the load pod's log"  # The LoadTest's condition has not caught up.
     # A LoadTest's pod of an earlier run may have answered under this name: its own phase says whether.
     known = status if resource.get("phase") not in (None, "Waiting", "Starting") else None
+    profile = _load_profile(scenario, cache)
     return LoadSeen(
         exists=True,
         status=known,
         failed=failed,
         complaint=ready.get("message", "") if ready.get("reason") in CANNOT_START else "",
-        late_ms=_load_profile(scenario, cache).late_ms,
-        defers_writes=_load_profile(scenario, cache).defers_writes,
+        late_ms=profile.late_ms,
+        min_operations_per_fault=profile.min_operations_per_fault,
+        defers_writes=profile.defers_writes,
         of_requests=loads_a_service(scenario, cache),
     )
 

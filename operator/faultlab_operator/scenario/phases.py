@@ -21,6 +21,7 @@ from datetime import datetime, timedelta
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord, Phase, Verdict
 from faultlab_operator.common.times import parse_time
+from faultlab_operator.scenario.fault_length import extended_duration, extension_s, extensions_s
 from faultlab_operator.scenario.load_calibration import (
     is_below_minimum,
     lacks_baseline,
@@ -40,6 +41,7 @@ from faultlab_operator.scenario.steady.guards import (
     lacks_requests,
     settle_s,
 )
+from faultlab_operator.scenario.steady.last_periods import lacks_last_requests
 from faultlab_operator.scenario.steady.timeouts import awaits_first_answers, awaits_last_answers
 from faultlab_operator.scenario.wait_reasons import hopeless_reason, timeout_reason
 from faultlab_operator.scenario.world import (
@@ -105,11 +107,12 @@ def plan(name: str, spec: ScenarioSpec, progress: Progress, seen: Observation, n
     progress = progress.because(seen.lost)
     for change in seen.load.status.changes if seen.load.status is not None else ():
         progress = progress.because(change.message if change.from_outside else "")
+    context = _Context(name, spec, progress, seen, now)
     if progress.phase in _BEFORE_HEAL:
-        ended = _must_break_off(spec, progress, seen, now)
+        ended = _must_break_off(context)
         if ended:
             return Step(progress.break_off(ended, now), requeue_after_s=0.0)
-    return _PHASES[progress.phase](_Context(name, spec, progress, seen, now))
+    return _PHASES[progress.phase](context)
 
 
 def expected_ms(spec: ScenarioSpec) -> int:
@@ -135,6 +138,11 @@ class _Context:
         assert started is not None, f"phase {phase} was never entered"
         return (self.now - started).total_seconds()
 
+    @property
+    def extended_s(self) -> float:
+        """The time that has been added to the run's faults."""
+        return sum(extensions_s(self.name, self.spec, self.seen).values())
+
     def on_to(self, phase: Phase, *reasons: str) -> Step:
         progress = self.progress
         for reason in reasons:
@@ -154,9 +162,10 @@ class _Context:
         return Step(self.progress.break_off(reason, self.now), requeue_after_s=0.0)
 
 
-def _must_break_off(spec: ScenarioSpec, progress: Progress, seen: Observation, now: datetime) -> str:
+def _must_break_off(context: _Context) -> str:
     """Why the run cannot go on to further faults; empty when it can."""
-    if _timed_out(spec, progress, now):
+    spec, progress, seen = context.spec, context.progress, context.seen
+    if _timed_out(context):
         return timeout_reason(spec, progress.phase, seen)
     if seen.load.failed:
         return f"the load failed: {seen.load.failed}"
@@ -182,9 +191,10 @@ def _history_full(seen: Observation) -> str:
     )
 
 
-def _timed_out(spec: ScenarioSpec, progress: Progress, now: datetime) -> bool:
-    started = parse_time(progress.phases[0].started_at) if progress.phases else now
-    return now - started > timedelta(milliseconds=spec.timeout.ms)
+def _timed_out(context: _Context) -> bool:
+    phases = context.progress.phases
+    started = parse_time(phases[0].started_at) if phases else context.now
+    return (context.now - started).total_seconds() > context.spec.timeout.seconds + context.extended_s
 
 
 def _pending(context: _Context) -> Step:
@@ -324,7 +334,8 @@ def _fault(context: _Context) -> Step:
             due_in = _due_in_s(context, each, elapsed)
             if due_in <= context.seen.lead_s:
                 begins_at = context.now + timedelta(seconds=due_in) if due_in > 0 else None
-                actions.append(CreateFault(index, name, begins_at))
+                duration = extended_duration(context.spec, each.entry, context.seen)
+                actions.append(CreateFault(index, name, begins_at, duration))
             else:
                 waits.append(due_in)
         elif fault.refused:
@@ -355,7 +366,7 @@ def _timeline_timeout_s(context: _Context, scripted: Sequence[Scripted]) -> floa
     slack_s = CHANGE_TIMEOUT_S if context.spec.changes else WARM_UP_TIMEOUT_S + FAULT_SLACK_S
     slack_s += FAULT_SLACK_S * (len(scripted) - len(context.spec.timeline))
     slack_s += sum(_replacing_s(fault.record, context.now) for fault in context.seen.faults.values())
-    return scripted_ms(context.spec) / 1000 + slack_s
+    return scripted_ms(context.spec) / 1000 + context.extended_s + slack_s
 
 
 def _replacing_s(fault: FaultRecord, now: datetime) -> float:
@@ -441,6 +452,8 @@ def _kept_apart(context: _Context, at_s: float) -> float:
         # Only real traffic proves a fault on outside hosts, and a later fault may be what causes it.
         unprobed = fault and (fault.over or fault.record.external_networks)
         began_at = fault and (fault.record.injected_at if unprobed else fault.record.observed_at)
+        if (duration := entry.fault.spec.duration) is not None and before_s >= duration.seconds:
+            before_s += extension_s(entry, fault)  # Faults that were not to overlap still must not.
         if before_s > 0 and began_at:
             later.append(before_s - APART_S - (context.now - parse_time(began_at)).total_seconds())
         elif before_s > 0 and not (fault and fault.over):
@@ -490,11 +503,14 @@ def _settle(context: _Context) -> Step:
     if context.seen.load.failed:
         return context.on_to("FinalRead", f"the load failed: {context.seen.load.failed}")
     cut_short = _history_full(context.seen)
-    if not cut_short and _timed_out(context.spec, context.progress, context.now):
+    if not cut_short and _timed_out(context):
         cut_short = timeout_reason(context.spec, "Settle", context.seen)
     if left <= 0:
         waits = awaits_readiness(context.spec, context.seen)
         waits = waits or awaits_last_answers(context.spec, context.seen.load.status, -left)
+        waits = waits or (
+            not _load_is_over(context.seen) and lacks_last_requests(context.spec, context.seen, -left)
+        )
         return context.wait() if waits and not cut_short else context.on_to("FinalRead")
     if cut_short:
         return context.on_to("FinalRead", cut_short)

@@ -39,6 +39,9 @@ VerdictName = Literal["Pass", "Fail", "Inconclusive"]
 
 MAX_FAULTS: Final = 500
 """The most faults of one run, repeated and drawn ones included."""
+MAX_EXTENDED: Final = Duration("1h")
+"""The limit of `extendUpTo`, and of any fault's duration."""
+MIN_OPERATIONS_PER_FAULT: Final = 10
 MOST_CHECKS: Final = 32
 LONGEST_CHECK_NAME: Final = 63
 """Limits of the status. verdict.json has all checks, with their whole names."""
@@ -187,6 +190,21 @@ class TimelineEntry(Model):
         description="True if the fault's target is idle on purpose, as a standby is. Otherwise a run cannot "
         "pass if the fault met no traffic.",
     )
+    extend_up_to: Duration | None = Field(
+        default=None,
+        description="Lets the fault last up to this long (at most 1h) if a store's load is too slow to reach "
+        "`minimumOperationsPerFault` within the fault's `duration`. The length is chosen before the fault "
+        "begins. Later faults and the scenario's `timeout` move by the added time. It never shortens a "
+        "fault, and has no effect in a scenario with `changes`, `load.shape` or `load.stop`.",
+    )
+
+    rules: ClassVar[tuple[Rule, ...]] = (
+        Rule(
+            f"!has(self.extendUpTo) || !self.extendUpTo.matches('{cel_pattern()}') || "
+            f"duration(self.extendUpTo) <= duration('{MAX_EXTENDED}')",
+            f"extendUpTo must be at most {MAX_EXTENDED}: write for example extendUpTo: 1m",
+        ),
+    )
 
 
 class SystemChange(Model):
@@ -247,6 +265,13 @@ class ScenarioSpec(Model):
         "timeline.1 and so on.",
     )
     nemesis: Nemesis | None = None
+    minimum_operations_per_fault: int | None = Field(
+        default=None,
+        ge=MIN_OPERATIONS_PER_FAULT,
+        le=10_000_000,
+        description="A run of a store is Inconclusive if fewer operations are invoked during a fault. By "
+        "default 500, or less for systems with slow operations. The verdict mentions a lowered value.",
+    )
     changes: Annotated[list[SystemChange], Field(max_length=16)] = Field(
         default_factory=list,
         description="Changes to running systems' specs, such as their number of nodes. The run continues "
@@ -255,7 +280,7 @@ class ScenarioSpec(Model):
     settle: Duration = Field(
         default=Duration("5s"),
         description="Load continues for this long after the last heal, and at least until 5s after the bound "
-        "of `recovered`.",
+        "of `recovered`. It goes on for up to 30s more while a bound on this period lacks requests.",
     )
     expect: Annotated[list[Expectation], Field(min_length=1, max_length=16)] | None = Field(
         default=None,

@@ -53,6 +53,7 @@ from faultlab_operator.scenario.nemesis.spec import Nemesis
 from faultlab_operator.scenario.observation import Plain, see_faults
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.run_record import LoadAccount, corrupted_pods, names_of, run_record
+from faultlab_operator.scenario.steady.last_periods import LastPeriods
 from faultlab_operator.scenario.world import FaultSeen, Progress
 from faultlab_operator.services import Services
 from faultlab_operator.systems import SYSTEMS
@@ -95,6 +96,9 @@ class OngoingRun:
         """The system under load at the latest check of its recovery."""
         self.left_out: dict[str, str] = {}
         """Why the nodes cannot do a fault of the nemesis, by its name."""
+        self.fault_durations: dict[str, str | None] = {}
+        """The first `CreateFault.duration` of each fault, by its name."""
+        self.last_periods = LastPeriods()
         self.transfer = Transfer()
         self._agents = agents
         self._spec = scenario.spec.wire()

@@ -4,6 +4,7 @@ The operator implements `World` on Kubernetes; a simulator can implement it unde
 actions are safe to repeat: the state machine asks for each again until it observes what it wanted.
 """
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Protocol, TypeAlias
@@ -92,6 +93,8 @@ class LoadSeen:
     """Why its pod does not start, which may still pass."""
     late_ms: float = DEFAULT_PROFILE.late_ms
     """From the `LoadProfile` of the system under load."""
+    min_operations_per_fault: int = DEFAULT_PROFILE.min_operations_per_fault
+    """From the same profile."""
     defers_writes: bool = False
     """See `LoadProfile.defers_writes`."""
     of_requests: bool = False
@@ -140,6 +143,8 @@ class Observation:
     """Why the latest `CheckRecovery` did not."""
     starting: bool = False
     """After the faults, a container of the user's own pods runs and may yet become ready again."""
+    last_requests: Mapping[str, int] = field(default_factory=dict)
+    """How many requests have completed in the periods `after` and `settle`, where the world counts them."""
     holds_load: bool = False
     """The pods' traffic is still being measured without the load."""
     awaits_relays: bool = False
@@ -186,6 +191,8 @@ class CreateFault:
     name: str
     begins_at: datetime | None = None
     """None: at once."""
+    duration: str | None = None
+    """Replaces the planned duration of a fault that is extended."""
 
 
 @dataclass(frozen=True)

@@ -226,6 +226,8 @@ class CheckRecord(msgspec.Struct, frozen=True, rename="camel"):
     """What the check counted, also if it held: `Writes lost` is then 0."""
     held: str = ""
     """If the check held: a clause that says more than its declaration, such as the measured value."""
+    busy_machine: bool = False
+    """True if the result is `unknown` because a busy machine may have caused what was measured."""
 
 
 class PartRecord(msgspec.Struct, frozen=True, rename="camel"):

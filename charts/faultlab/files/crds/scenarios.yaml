@@ -1316,10 +1316,25 @@ spec:
                       type: boolean
                       description: True if the fault's target is idle on purpose, as a standby is. Otherwise
                         a run cannot pass if the fault met no traffic.
+                    extendUpTo:
+                      maxLength: 16
+                      type: string
+                      x-kubernetes-validations:
+                      - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                        rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                      description: Lets the fault last up to this long (at most 1h) if a store's load
+                        is too slow to reach `minimumOperationsPerFault` within the fault's `duration`.
+                        The length is chosen before the fault begins. Later faults and the scenario's
+                        `timeout` move by the added time. It never shortens a fault, and has no effect
+                        in a scenario with `changes`, `load.shape` or `load.stop`.
                   required:
                   - at
                   - fault
                   type: object
+                  x-kubernetes-validations:
+                  - message: 'extendUpTo must be at most 1h: write for example extendUpTo: 1m'
+                    rule: '!has(self.extendUpTo) || !self.extendUpTo.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
+                      || duration(self.extendUpTo) <= duration(''1h'')'
                 maxItems: 16
                 type: array
               nemesis:
@@ -1379,6 +1394,14 @@ spec:
                 required:
                 - faults
                 type: object
+              minimumOperationsPerFault:
+                maximum: 10000000
+                minimum: 10
+                type: integer
+                description: A run of a store is Inconclusive if fewer operations are invoked during a
+                  fault. By default 500, or less for systems with slow operations. The verdict mentions
+                  a lowered value.
+                format: int64
               changes:
                 default: []
                 description: Changes to running systems' specs, such as their number of nodes. The run
@@ -1445,7 +1468,8 @@ spec:
               settle:
                 default: 5s
                 description: Load continues for this long after the last heal, and at least until 5s after
-                  the bound of `recovered`.
+                  the bound of `recovered`. It goes on for up to 30s more while a bound on this period
+                  lacks requests.
                 maxLength: 16
                 type: string
                 x-kubernetes-validations:

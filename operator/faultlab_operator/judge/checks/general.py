@@ -10,7 +10,7 @@ from faultlab.checker.consistency import CONSISTENCY_MODELS
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.common.formatting import duration, in_term
-from faultlab_operator.common.times import NS_PER_MS
+from faultlab_operator.common.times import NS_PER_MS, wall_ns
 from faultlab_operator.judge.availability import Measure
 from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD, EventOrders
 from faultlab_operator.judge.checks.consistency import run_consistency_check
@@ -24,13 +24,16 @@ from faultlab_operator.judge.invariants import check_invariants, system_runs
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
+from faultlab_operator.judge.starvation import measure_starvation
 from faultlab_operator.judge.steady.amplification import check_amplification
 from faultlab_operator.judge.steady.audits import all_audits
 from faultlab_operator.judge.steady.catalog import AMPLIFICATION, AUDIT, OF_PODS, STEADY
 from faultlab_operator.judge.steady.checks import SteadyState
+from faultlab_operator.judge.steady.machine import ADVICE
 from faultlab_operator.judge.steady.pod_checks import check_pods
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.errors import SpecError
+from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check, OfHistory
@@ -130,8 +133,23 @@ def _leader_changed(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
     if others:
         message = f"{others[0].subject} took over from {before}{in_term(others[0].term)}"
         return CheckRecord("leaderChanged", "pass", len(later), 0.0, message)
+    if (aimed_at := _deposed_target(findings.measured.record, before)) is not None:
+        message = f"the fault hit {aimed_at}, but {before} had taken over just before it: run it again"
+        return CheckRecord("leaderChanged", "unknown", len(later), 0.0, message)
     message = f"no member but {before} was elected after the fault began"
     return CheckRecord("leaderChanged", "fail", len(later), 0.0, message)
+
+
+def _deposed_target(record: RunRecord, leader: str) -> str | None:
+    """Returns the former leader if the first fault hit it and spared `leader`, which had just been elected.
+
+    A busy machine can cause an election between the choice of a fault's targets and its injection.
+    """
+    first = min(
+        (fault for fault in record.faults if fault.onset), key=lambda fault: wall_ns(fault.onset or "")
+    )
+    targets = first.cut_off or first.pods or ()
+    return first.leader if first.leader in targets and leader not in targets else None
 
 
 def _leader_unchanged(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
@@ -163,13 +181,33 @@ def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
     if measure.at_most_ms is not None and measure.at_most_ms <= limit.ms:
         compared = f"shorter than the {limit} expected, though no number can be stated: {measure.reason}"
         return CheckRecord(name, "pass", 0, 0.0, compared)
-    if measure.ms is None:
+    if measure.ms is not None:
+        length_ms, damage = measure.ms, _too_long(lasted, measure.ms, measure)
+        compared = f"{length_ms:.0f} ms, {measure.reason}; at most {limit} expected"
+        if length_ms <= limit.ms:
+            return CheckRecord(name, "pass", 0, 0.0, compared, held=damage.clause)
+    elif measure.at_least_ms is not None:
+        length_ms = max(measure.at_least_ms, 0.0)
+        damage = _too_long(f"{lasted} longer than", length_ms, measure)
+        compared = f"between {length_ms:.0f} and {measure.at_most_ms:.0f} ms; at most {limit} expected"
+    else:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {measure.reason}")
-    compared = f"{measure.ms:.0f} ms, {measure.reason}; at most {limit} expected"
-    damage = _too_long(lasted, measure.ms, measure)
-    if measure.ms <= limit.ms:
-        return CheckRecord(name, "pass", 0, 0.0, compared, held=damage.clause)
+    if excuse := _blame_machine(measure, length_ms - limit.ms, findings):
+        return CheckRecord(name, "unknown", 0, 0.0, f"{compared}; but {excuse}: {ADVICE}", busy_machine=True)
+    if length_ms <= limit.ms:
+        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {measure.reason}")
     return CheckRecord(name, "fail", 0, 0.0, compared, damage=damage)
+
+
+def _blame_machine(measure: Measure, excess_ms: float, findings: Findings) -> str:
+    """Returns a clause about the machine if it can have added this much to the outage; otherwise empty."""
+    if measure.outage is None:
+        return ""
+    machines, changes = findings.steady_state.machines, findings.measured.load_changes
+    starvation = measure_starvation(measure.outage, machines, changes)
+    if not starvation.delay_ms or starvation.delay_ms < excess_ms:
+        return ""
+    return f"this machine may have added {starvation.delay_ms:.0f} ms, because {starvation.cause}"
 
 
 def _too_long(words: str, length_ms: float, measure: Measure) -> Damage:

@@ -47,7 +47,7 @@ class FigureChecks:
         holds = float(entry.at_least or 0) <= value <= float(entry.at_most or "inf")
         message = f"{text}{ratio}; {describe_bounds(entry)} expected"
         if not holds and (busy := self._busy_machine(entry)):
-            return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {busy}: {ADVICE}")
+            return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {busy}: {ADVICE}", busy_machine=True)
         record = CheckRecord(name, "pass" if holds else "fail", 0, 0.0, message)
         record = stated.added_to(record, _limits(self._run, during)[:1])
         if not baseline:

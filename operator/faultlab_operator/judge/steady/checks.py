@@ -163,7 +163,8 @@ class SteadyState:
         whole, bounds = self.tally(during), self._bounds(entry)
         tally, found = self._compare(whole, bounds, during)
         if found.result == "pass" and (doubt := self._why_unproven(entry, bounds, tally.period)):
-            return CheckRecord(name, "unknown", tally.total, 0.0, f"{found.message}; but {doubt}")
+            message, is_busy = f"{found.message}; but {doubt}", bool(self._disturbed_baseline(entry))
+            return CheckRecord(name, "unknown", tally.total, 0.0, message, busy_machine=is_busy)
         if found.result != "fail":
             record = CheckRecord(name, found.result, tally.total, 0.0, found.message)
             return self._stated(record, check_of(entry), during, tally, found)
@@ -173,7 +174,9 @@ class SteadyState:
             result: Literal["fail", "unknown"] = "fail" if during in _BEFORE else "unknown"
             found, tally, during = earlier._replace(result=result), self.tally("before"), "before"
         evidence = evidence_of(self.requests.of(tally.period), found.offends, self.timeline.faults)
-        record = CheckRecord(name, found.result, tally.total, 0.0, found.message, evidence)
+        record = CheckRecord(
+            name, found.result, tally.total, 0.0, found.message, evidence, busy_machine=bool(excuse)
+        )
         return self._stated(record, check_of(entry), during, tally, found)
 
     def _stated(
@@ -314,7 +317,8 @@ class SteadyState:
             rests = (recovery(self.requests, each.period, strict) for each in self.recoveries)
             if _slowest(rests).after_ns > limit_ns:
                 busy = self.machines.describe(before.period.windows, in_words("before"))
-                raise Unmeasurable(f"the service's usual latency is not known, because {busy}: {ADVICE}")
+                message = f"cannot be stated: the service's usual latency is not known, because {busy}"
+                return CheckRecord(name, "unknown", 0, 0.0, f"{message}: {ADVICE}", busy_machine=True)
         shown = worst if worst.lasted else last
         return CheckRecord(
             name, "pass", 0, 0.0, f"{describe_recovery(shown)}; {expected}", held=_recovery_time(shown)
@@ -330,7 +334,9 @@ class SteadyState:
             rests = (recovery(self.requests, each.period, baseline, was_busy) for each in self.recoveries)
             if _slowest(rests).after_ns <= limit_ns:
                 busy = self.machines.describe(worst.period.windows, in_words("after"))
-                return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {busy}: {ADVICE}", evidence)
+                return CheckRecord(
+                    name, "unknown", 0, 0.0, f"{message}; but {busy}: {ADVICE}", evidence, busy_machine=True
+                )
         lenient = baseline._replace(spares_newcomers=True)
         rests = (recovery(self.requests, each.period, lenient) for each in self.recoveries)
         if _slowest(rests).after_ns <= limit_ns:

@@ -35,6 +35,7 @@ class _Interval(NamedTuple):
     pressure: float
     own: float
     outside: float
+    scheduling_delay_ms: float
 
 
 class Machines:
@@ -75,6 +76,16 @@ class Machines:
     def disturbed(self, windows: Sequence[Window]) -> bool:
         return self.busy_ns(windows) > DISTURBED * _length_ns(windows)
 
+    def scheduling_delay_ms(self, window: Window) -> float:
+        """Returns the mean wait for a CPU in the window, on the slowest machine; 0 if it was not measured."""
+        means = [0.0]
+        for intervals in self._intervals:
+            overlaps = [(interval.window.overlap_ns(window), interval) for interval in intervals]
+            if total_ns := sum(overlap_ns for overlap_ns, _ in overlaps):
+                weighted = sum(overlap_ns * interval.scheduling_delay_ms for overlap_ns, interval in overlaps)
+                means.append(weighted / total_ns)
+        return max(means)
+
     def figures(self, name: str, windows: Sequence[Window]) -> PeriodCpu | None:
         """The means of the machine with the highest pressure; None if none was measured in that time."""
         means = [mean for intervals in self._intervals if (mean := _mean(intervals, windows))]
@@ -99,6 +110,7 @@ def _intervals(machine: MachineCpu, zero_ns: int) -> Iterator[_Interval]:
                 (last.waiting_s - first.waiting_s) / length_s,
                 (last.own_s - first.own_s) / length_s,
                 (last.outside_s - first.outside_s) / length_s,
+                last.scheduling_delay_ms,
             )
 
 

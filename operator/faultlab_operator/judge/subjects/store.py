@@ -85,7 +85,12 @@ class Store:
                 *of_store(measured.run, measured.lasting, measured.faults, failover_ms),
                 *client_figures(measured.run),
             ),
-            notes=(*notes, *client_notes(measured.run)),
+            notes=(
+                *notes,
+                *_extension_notes(record),
+                *_lowered_minimum_notes(record),
+                *client_notes(measured.run),
+            ),
             served=share_served(self._operations, record.missed),
         )
 
@@ -104,7 +109,9 @@ class Store:
         record, window = self._record, fault.window
         if any(each.replacement for each in record.faults if each.name == fault.name):
             window = Window(window.start_ns, max(window.end_ns, window.start_ns + REPLACEMENT_NS))
-        needed = record.load_profile.min_operations_per_fault
+        needed = (
+            record.scenario_spec.minimum_operations_per_fault or record.load_profile.min_operations_per_fault
+        )
         return too_little_load(self._operations, window, _sides(record, fault), fault.name, needed)
 
     def _sides_without_clients(self, faults: Sequence[FaultWindow], baseline: Window) -> list[Reason]:
@@ -132,6 +139,29 @@ class Store:
             return True
         # The clients of a Redis with replicas all ask its primary.
         return len({operation.member for operation in invoked_within(self._operations, baseline)}) == 1
+
+
+def _extension_notes(record: RunRecord) -> list[str]:
+    """Returns a note for each fault of the timeline that lasted longer than written."""
+    notes = []
+    for index, entry in enumerate(record.scenario_spec.timeline):
+        fault = next((fault for fault in record.faults if fault.name.endswith(f"-fault-{index + 1}")), None)
+        written, actual = entry.fault.spec.duration, None if fault is None else fault.spec.get("duration")
+        if entry.extend_up_to and written and actual and Duration(actual).ms > Duration(written).ms:
+            subject = "The fault" if len(record.faults) == 1 else f"Fault {index + 1}"
+            notes.append(f"{subject} was extended from {written} to {actual}, to meet enough operations.")
+    return notes
+
+
+def _lowered_minimum_notes(record: RunRecord) -> list[str]:
+    """Returns a note if the scenario is content with fewer operations than the system's default."""
+    minimum, default = (
+        record.scenario_spec.minimum_operations_per_fault,
+        record.load_profile.min_operations_per_fault,
+    )
+    if minimum is None or minimum >= default:
+        return []
+    return [f"The scenario lowered the operations that a fault must meet from {default} to {minimum}."]
 
 
 def _sides(record: RunRecord, fault: FaultWindow) -> tuple[frozenset[str], ...]:

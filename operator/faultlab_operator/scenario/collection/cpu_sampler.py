@@ -5,6 +5,7 @@ import logging
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
+from statistics import median
 from typing import Any, Final
 
 from faultlab_chaos.contract.cpu import CpuCounters, ReadCpu
@@ -56,6 +57,7 @@ class MachineMeter:
                 round(self._latest.waiting_s + waiting_s, 3),
                 round(self._latest.own_s + own_s, 3),
                 round(self._latest.outside_s + outside_s, 3),
+                round(_scheduling_delay_ms(earlier, by_node), 3),
             )
         )
 
@@ -80,6 +82,22 @@ def _own_s(before: CpuCounters, now: CpuCounters) -> float:
     busy_s = now.busy_s - before.busy_s
     used += [total for pod, total in now.pods_s.items() if pod not in before.pods_s and total <= busy_s]
     return sum(max(each, 0.0) for each in used)
+
+
+def _scheduling_delay_ms(earlier: Mapping[str, CpuCounters], by_node: Mapping[str, CpuCounters]) -> float:
+    """Returns the median pod's mean wait for a CPU between two readings.
+
+    Other programs delay all pods. The median ignores the few that a fault starves on purpose.
+    """
+    delays_ms = []
+    for node in by_node.keys() & earlier.keys():
+        for pod, now in by_node[node].run_queues.items():
+            before = earlier[node].run_queues.get(pod)
+            if before is not None and now.timeslices > before.timeslices and now.waited_s >= before.waited_s:
+                delays_ms.append(
+                    1000 * (now.waited_s - before.waited_s) / (now.timeslices - before.timeslices)
+                )
+    return median(delays_ms or [0.0])
 
 
 class CpuSampler:

@@ -18,6 +18,8 @@ from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.story.topology import describe_links
 from faultlab_operator.runs.record import ABORTED
 from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.scenario.fault_length import describe_shortfall, extensions_s, needed_operations
+from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.spec_patches import changes_of
 from faultlab_operator.scenario.world import FaultSeen, LoadSeen, Observation, Progress
@@ -43,6 +45,8 @@ def record_step(
     _record_reasons(recorder, scenario, after.reasons[len(before.reasons) :], seen.load, now)
     _record_changes(recorder, scenario, seen, now)
     _record_waiting(recorder, after, seen, now)
+    if after.phase == "Fault":
+        _record_fault_lengths(recorder, scenario, seen, now)
     for fault in seen.faults.values():
         record_fault(recorder, fault, now)
     _record_load(recorder, scenario, seen.load, now)
@@ -70,6 +74,22 @@ def _record_waiting(recorder: Recorder, progress: Progress, seen: Observation, n
         elif each.message and not each.ready and _waits_long(progress, now):
             message = f"still waiting for {system.name}: {each.message}"
             recorder.add_once("scenario", "NotReadyYet", message, now, subject=str(system))
+
+
+def _record_fault_lengths(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> None:
+    """Records which faults were extended, and warns if the next one is likely to meet too few operations."""
+    spec = scenario.spec
+    for name in extensions_s(scenario.metadata.name, spec, seen):
+        message = (
+            f"the fault is extended to {seen.faults[name].record.spec['duration']}, so that it meets "
+            f"{needed_operations(spec, seen.load)} operations at the load's current rate"
+        )
+        recorder.add_once("scenario", "FaultExtended", message, now, subject=name)
+    names = [fault_name(scenario.metadata.name, index) for index in range(len(spec.timeline))]
+    pending = [index for index, name in enumerate(names) if name not in seen.faults]
+    index = min(pending, key=lambda index: spec.timeline[index].at.ms, default=None)
+    if index is not None and (warning := describe_shortfall(spec, index, seen)):
+        recorder.add_once("scenario", "FaultTooShort", warning, now, subject=names[index])
 
 
 def _record_load(recorder: Recorder, scenario: Scenario, load: LoadSeen, now: str) -> None:

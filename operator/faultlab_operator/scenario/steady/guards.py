@@ -5,6 +5,7 @@ from typing import Final
 from faultlab.contract.load import LoadStatus
 from faultlab_operator.common.formatting import milliseconds
 from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import (
     FEWEST,
     HOLD_S,
@@ -86,8 +87,9 @@ def dead_start(spec: ScenarioSpec, status: LoadStatus, *, may_extend: bool) -> s
 
 
 def depends_on_cpu(spec: ScenarioSpec) -> bool:
-    """Whether the verdict may rest on latency or throughput, which a busy machine spoils."""
-    return any(check_of(each.entry()) in STEADY for each in spec.expectations)
+    """Whether the verdict may rest on a time or a throughput, which a busy machine spoils."""
+    checks = {check_of(expectation.entry()) for expectation in spec.expectations}
+    return not checks.isdisjoint((*STEADY, *MEASURES))
 
 
 def awaits_readiness(spec: ScenarioSpec, seen: Observation) -> bool:

@@ -30,6 +30,11 @@ def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[st
         yield "load.reconnectEvery is for the users of a service, and this load is a store's: leave it out"
     if error := _audit_timeout_error(spec):
         yield error
+    if of_requests and spec.minimum_operations_per_fault is not None:
+        yield "minimumOperationsPerFault is for a store, and a service's bounds set their own: leave it out"
+    for index, timeline_entry in enumerate(spec.timeline):
+        if timeline_entry.extend_up_to is not None and (of_requests or spec.load is None):
+            yield f"timeline[{index}].extendUpTo needs the load of a store: leave it out"
     yield from timeout_errors(spec, of_requests=of_requests)
     if spec.expect is None and not of_requests and not (spec.load and spec.load.workload):
         yield "expect may be left out only for a service: write for example expect: [{check: linearizable}]"

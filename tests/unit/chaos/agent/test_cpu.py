@@ -5,7 +5,7 @@ from pathlib import Path
 
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.agent.cpu import read_cpu
-from faultlab_chaos.contract.cpu import ReadCpu
+from faultlab_chaos.contract.cpu import ReadCpu, RunQueue
 from faultlab_chaos.contract.wire import PodRef
 from faultlab_chaos.errors import ContainerNotFound
 
@@ -41,12 +41,16 @@ def test_a_pod_counts_with_all_its_containers_and_the_machine_without_idle_time(
     process(tmp_path, FIRST_PID + 1, "pod", 4)
     process(tmp_path, FIRST_PID + 2, "node", 100)
     process(tmp_path, os.getpid(), "node", 8)
+    write(tmp_path / f"{FIRST_PID}/task/1/schedstat", "9 1000000000 30\n")
+    write(tmp_path / f"{FIRST_PID}/task/2/schedstat", "9 500000000 10\n")
+    write(tmp_path / f"{FIRST_PID + 2}/task/3/schedstat", "9 700000000 70\n")
     times = " ".join(str(seconds * TICKS) for seconds in (10, 20, 30, 900, 900, 900, 900, 7, 0, 0))
     write(tmp_path / "stat", f"cpu  {times}\ncpu0 0\ncpu1 0\nctxt 5\nprocs_running 4\n")
     write(tmp_path / "sys/kernel/random/boot_id", "abc\n")
     found = read_cpu(Finder(), ReadCpu((WEB, DEAD)), tmp_path)
     assert (found.pods_s, found.agent_s) == ({"web": 6}, 8)
     assert (found.machine, found.cores, found.busy_s, found.stolen_s, found.runnable) == ("abc", 2, 60, 7, 3)
+    assert found.run_queues == {"web": RunQueue(1.5, 40)}
     assert found.waiting_s is None
     write(tmp_path / "pressure/cpu", "some avg10=1.00 total=2500000\nfull avg10=0.00 total=0\n")
     assert read_cpu(Finder(), ReadCpu(()), tmp_path).waiting_s == 2.5

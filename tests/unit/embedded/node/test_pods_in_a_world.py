@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from faultlab_embedded.network.subnet import choose_subnet
-from faultlab_embedded.node.priority import ORDINARY_NICENESS
+from faultlab_embedded.node.priority import MAX_UNCROWDED_CONTAINERS, ORDINARY_NICENESS
 
 from tests.support.polling import wait_until
 
@@ -148,10 +148,14 @@ def test_pod_sees_its_own_world_only(api: Any) -> None:
     assert text[3:] == ["alone", "alone", "host is safe", "tmp"]
 
 
-def test_an_ordinary_pod_is_nicer_than_a_critical_one_and_so_is_its_session(api: Any) -> None:
+def test_on_a_crowded_node_ordinary_pods_and_their_sessions_are_nicer(api: Any, until: Until) -> None:
+    make_set(api, "crowd", MAX_UNCROWDED_CONTAINERS, container={"command": ["sleep", "600"]})
+    pods = [f"crowd-{number}" for number in range(MAX_UNCROWDED_CONTAINERS)]
+    until(lambda: all(api.phase(pod) == "Running" for pod in pods), "the crowd runs")
     reniced = f"while grep -qsv 'nice {ORDINARY_NICENESS}' /proc/self/autogroup; do sleep 0.05; done; nice"
     assert int(api.output("ordinary", ["sh", "-c", reniced])) == min(19, os.nice(0) + ORDINARY_NICENESS)
     assert int(api.output("critical", ["nice"], priorityClassName="system-node-critical")) == os.nice(0)
+    api.call("DELETE", "/apis/apps/v1/namespaces/default/statefulsets/crowd")
 
 
 def test_read_only_root_leaves_only_volumes_writable(api: Any) -> None:

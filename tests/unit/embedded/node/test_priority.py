@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from faultlab_embedded.node import priority
+from faultlab_embedded.node.runtime.launch import Process
 from faultlab_embedded.node.static import MIRROR
 
 
@@ -29,3 +30,31 @@ async def test_a_session_is_reniced_despite_the_kernels_rate_limit(monkeypatch: 
     monkeypatch.setattr(priority, "_RETRY_S", 0)
     priority.renice_session(41, 7, loop.create_future())
     assert await asyncio.wait_for(written, 30) == ("/proc/41/autogroup", "7")
+
+
+async def test_ordinary_containers_yield_only_while_the_node_is_crowded(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    priorities, ordinary = priority.Priorities(), {"metadata": {}, "spec": {}}
+    processes, nicenesses, groups, sessions = [], [], set(), set()
+    monkeypatch.setattr(priority.os, "setpriority", lambda _which, pid, _niceness: groups.add(pid))
+    monkeypatch.setattr(priority, "renice_session", lambda pid, *_: sessions.add(pid))
+
+    async def launch(niceness: int) -> Process:
+        nicenesses.append(niceness)
+        processes.append(Process(len(processes), asyncio.get_running_loop().create_future()))
+        return processes[-1]
+
+    few = priority.MAX_UNCROWDED_CONTAINERS
+    for _ in range(few):
+        await priorities.start(ordinary, launch)
+    await priorities.start({"metadata": {"annotations": {MIRROR: "x"}}, "spec": {}}, launch)
+    assert (set(nicenesses), groups) == ({0}, set())
+
+    await priorities.start(ordinary, launch)
+    assert nicenesses[-1] == priority.ORDINARY_NICENESS
+    assert groups == sessions == set(range(few))
+
+    processes[0].exited.set_result(0)
+    await asyncio.sleep(0)
+    assert priorities.niceness(ordinary) == 0

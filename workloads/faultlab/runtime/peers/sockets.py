@@ -54,9 +54,10 @@ class SilenceDetector:
             self._waiting_since = None
             return 0.0
         last_ack_at = now_s - _LAST_ACK_RECEIVED.unpack_from(info)[0] / 1000
-        if self._waiting_since is None:
+        # What is in flight after an acknowledgement may have been sent just now. Counting from that
+        # acknowledgement would make a sender that waited for a CPU take its own pause for the peer's silence.
+        if self._waiting_since is None or last_ack_at > self._waiting_since:
             self._waiting_since = now_s
-        self._waiting_since = max(self._waiting_since, last_ack_at)
         return now_s - self._waiting_since
 
     def round_trip_s(self) -> float:

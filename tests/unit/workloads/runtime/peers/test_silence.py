@@ -49,9 +49,20 @@ def test_an_acknowledgement_ends_the_silence_though_more_is_in_flight(kernel: Ke
     kernel.unacked, kernel.ms_since_ack = 3, 500
     detector.silent_for(100.0)
     kernel.ms_since_ack = 10
-    assert detector.silent_for(100.2) == pytest.approx(0.01)
+    assert detector.silent_for(100.2) == 0.0
     kernel.unacked = 0
     assert detector.silent_for(100.3) == 0.0
+
+
+def test_a_pause_of_the_sender_is_not_the_peers_silence(kernel: Kernel) -> None:
+    detector = SilenceDetector(kernel)  # type: ignore[arg-type]
+    kernel.unacked, kernel.ms_since_ack = 1, 20
+    detector.silent_for(100.0)
+    # The peer acknowledges at 100.04. The sender gets a CPU again at 100.5, and sends a heartbeat.
+    kernel.ms_since_ack = 460
+    assert detector.silent_for(100.5) == 0.0
+    kernel.ms_since_ack = 660
+    assert detector.silent_for(100.7) == pytest.approx(0.2)
 
 
 def test_real_sockets_show_what_is_in_flight() -> None:

@@ -1,0 +1,93 @@
+"""Predicts whether a store's faults will meet enough operations, and extends those that allow it. Pure.
+
+The length is chosen before the fault is created, so an extended fault ends by itself like any other.
+"""
+
+from math import ceil
+from typing import Final
+
+from faultlab_operator.faults import FAULTS
+from faultlab_operator.resources.duration import Duration
+from faultlab_operator.scenario.load_calibration import MEASURED_S
+from faultlab_operator.scenario.manifests import fault_name
+from faultlab_operator.scenario.nemesis.plan import Scripted, planned_faults
+from faultlab_operator.scenario.resource import MAX_EXTENDED, ScenarioSpec, TimelineEntry
+from faultlab_operator.scenario.world import FaultSeen, LoadSeen, Observation
+
+EXTENSION_MARGIN: Final = 3.0
+"""An extended fault is planned for this many times the operations that it needs. Clients that the fault
+cuts off wait instead of sending, and a busy machine may get busier."""
+WARNING_MARGIN: Final = 1.25
+"""The user is warned if even an undisturbed load would send less than this many times what is needed."""
+
+
+def needed_operations(spec: ScenarioSpec, load: LoadSeen) -> int:
+    """Returns how many operations each fault must meet for the run to count."""
+    return spec.minimum_operations_per_fault or load.min_operations_per_fault
+
+
+def extended_duration(spec: ScenarioSpec, entry: TimelineEntry, seen: Observation) -> Duration | None:
+    """Returns a longer duration for the entry's fault; None if the fault keeps the one that was written."""
+    written, limit, rate = entry.fault.spec.duration, entry.extend_up_to, _current_rate(spec, seen)
+    if written is None or limit is None or not rate or _has_fixed_schedule(spec):
+        return None
+    wanted_s = ceil(EXTENSION_MARGIN * needed_operations(spec, seen.load) / rate)
+    duration = limit if wanted_s >= limit.seconds else Duration(f"{wanted_s}s")
+    return duration if duration.ms > written.ms else None
+
+
+def extension_s(entry: TimelineEntry, fault: FaultSeen | None) -> float:
+    """Returns how much longer the fault was made than its entry says; 0 if it does not exist yet."""
+    written = entry.fault.spec.duration
+    if entry.extend_up_to is None or written is None or fault is None or "duration" not in fault.record.spec:
+        return 0.0
+    return max(Duration(fault.record.spec["duration"]).seconds - written.seconds, 0.0)
+
+
+def extensions_s(scenario: str, spec: ScenarioSpec, seen: Observation) -> dict[str, float]:
+    """Returns the time that was added to each extended fault so far, by the fault's name."""
+    if not any(entry.extend_up_to for entry in spec.timeline):
+        return {}
+    extensions = {}
+    for index, planned in enumerate(planned_faults(spec, seen.seed)):
+        name = fault_name(scenario, index)
+        if isinstance(planned, Scripted) and (added_s := extension_s(planned.entry, seen.faults.get(name))):
+            extensions[name] = added_s
+    return extensions
+
+
+def describe_shortfall(spec: ScenarioSpec, index: int, seen: Observation) -> str:
+    """Returns a warning if the timeline's fault `index` is likely to meet too few operations; else empty."""
+    entry, rate = spec.timeline[index], _current_rate(spec, seen)
+    duration = extended_duration(spec, entry, seen) or entry.fault.spec.duration
+    # The duration of a fault that replaces pods does not say how long it lasts.
+    if duration is None or not rate or FAULTS[entry.fault.kind].replaces:
+        return ""
+    needed, expected = needed_operations(spec, seen.load), int(rate * duration.seconds)
+    if expected >= WARNING_MARGIN * needed:
+        return ""
+    enough_s = ceil(EXTENSION_MARGIN * needed / rate)
+    field = "fault.spec.duration" if _has_fixed_schedule(spec) else "extendUpTo"
+    return (
+        f"at {rate:.0f} operations/s, a fault of {duration} meets at most about {expected} operations, and "
+        f"{needed} are needed, so the run may be Inconclusive. Use `--set timeline.{index}.{field}="
+        f"{min(enough_s, int(MAX_EXTENDED.seconds))}s`, or lower `minimumOperationsPerFault`"
+    )
+
+
+def _has_fixed_schedule(spec: ScenarioSpec) -> bool:
+    """Whether something else happens at fixed times, which a longer fault would run into."""
+    return bool(spec.changes) or (spec.load is not None and bool(spec.load.shape or spec.load.stop))
+
+
+def _current_rate(spec: ScenarioSpec, seen: Observation) -> float | None:
+    """Returns the operations per second of a store's load; None if they say nothing about the next fault."""
+    status = seen.load.status
+    if status is None or seen.load.of_requests or spec.load is None or spec.load.shape is not None:
+        return None
+    rates = [status.offered_per_second]
+    # An active fault lowers the rate of completed operations only for as long as it lasts.
+    is_undisturbed = all(fault.over for fault in seen.faults.values())
+    if is_undisturbed and status.pace is not None and status.pace.seconds >= MEASURED_S:
+        rates.append(status.pace.operations_per_second)
+    return min(filter(None, rates), default=None)

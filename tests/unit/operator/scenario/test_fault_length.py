@@ -1,0 +1,155 @@
+"""A slow load gets longer faults where the scenario allows that, a warning elsewhere, and a longer end."""
+
+from dataclasses import replace
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+import yaml
+
+from faultlab.contract.load import LoadPace
+from faultlab.contract.run import FaultRecord
+from faultlab_operator.api import Scenario, ScenarioSpec
+from faultlab_operator.common.times import format_time
+from faultlab_operator.runs.record import EVENTS_FILE
+from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.scenario.collection.run_events import record_step
+from faultlab_operator.scenario.fault_length import describe_shortfall
+from faultlab_operator.scenario.phases import Step, plan
+from faultlab_operator.scenario.steady.last_periods import MAX_OVERTIME_S, LastPeriods
+from faultlab_operator.scenario.steady.validation import steady_state_errors
+from faultlab_operator.scenario.world import CreateFault, FaultSeen, LoadSeen, Observation, Progress
+from faultlab_operator.systems import SYSTEMS
+
+from tests.support import ROOT
+from tests.unit.operator.scenario.simulated_world import EPOCH, SimulatedWorld, load_status, spec
+
+IN_FAULT = Progress().enter("Fault", EPOCH)
+
+
+def entry(at: str = "0s", **fields: Any) -> dict[str, Any]:
+    return {"at": at, "fault": {"kind": "NetworkPartition", "spec": {"duration": "6s"}}, **fields}
+
+
+def observe(rate: float, *faults: FaultSeen, completed: float | None = None) -> Observation:
+    pace = LoadPace(3.0, completed or rate, 5.0)
+    status = msgspec.structs.replace(load_status("running", 0), offered_per_second=rate, pace=pace)
+    return Observation(
+        load=LoadSeen(True, status=status), faults={fault.record.name: fault for fault in faults}
+    )
+
+
+def first_fault(duration: str) -> FaultSeen:
+    began = format_time(EPOCH)
+    return FaultSeen(
+        FaultRecord("run-fault-1", "NetworkPartition", began, began, None, None, spec={"duration": duration})
+    )
+
+
+def step(scenario: ScenarioSpec, seen: Observation, elapsed_s: float = 0) -> Step:
+    return plan("run", scenario, IN_FAULT, seen, EPOCH + timedelta(seconds=elapsed_s))
+
+
+@pytest.mark.parametrize(
+    ("seen", "limit", "fields", "duration"),
+    [
+        (observe(600), "1m", {}, None),
+        (observe(100), "1m", {}, "15s"),
+        (observe(600, completed=100), "1m", {}, "15s"),
+        (observe(5), "1m", {}, "1m"),
+        (observe(100), None, {}, None),
+        (observe(100), "3s", {}, None),
+        (observe(100), "1m", {"minimumOperationsPerFault": 100}, None),
+        (observe(100), "1m", {"changes": [{"at": "9s", "spec": {"replicas": 5}}]}, None),
+    ],
+)
+def test_a_fault_is_extended_only_as_far_as_needed_and_allowed(seen, limit, fields, duration) -> None:
+    (action,) = step(spec(timeline=[entry(extendUpTo=limit)], **fields), seen).actions
+    assert action == CreateFault(0, "run-fault-1", duration=duration)
+
+
+def test_an_extension_delays_later_faults_and_the_timeout() -> None:
+    scenario = spec(timeline=[entry(extendUpTo="1m"), entry("8s")], timeout="20s")
+    seen = observe(25, first_fault("1m"))
+    waiting = step(scenario, seen, 61)
+    assert (waiting.actions, waiting.progress) == ((), IN_FAULT)
+    assert step(scenario, seen, 62).actions == (CreateFault(1, "run-fault-2"),)
+    assert step(scenario, seen, 75).progress.broken_off
+
+
+def test_a_fault_that_was_to_overlap_an_extended_one_keeps_its_time() -> None:
+    scenario = spec(timeline=[entry(extendUpTo="1m"), entry("3s")])
+    assert step(scenario, observe(25, first_fault("1m")), 3).actions == (CreateFault(1, "run-fault-2"),)
+
+
+@pytest.mark.parametrize(
+    ("limit", "seen", "expected"),
+    [
+        (None, observe(25), [("FaultTooShort", "`--set timeline.0.extendUpTo=60s`")]),
+        ("10s", observe(25), [("FaultTooShort", "a fault of 10s meets at most about 250 operations")]),
+        (None, observe(600), []),
+        ("1m", observe(25), []),
+        ("1m", observe(25, first_fault("1m")), [("FaultExtended", "extended to 1m")]),
+        ("1m", observe(600, first_fault("6s")), []),
+    ],
+)
+def test_the_run_announces_a_fault_that_is_too_short_or_extended(
+    tmp_path: Path, limit, seen, expected
+) -> None:
+    scenario = Scenario(metadata={"name": "run"}, spec=spec(timeline=[entry("5s", extendUpTo=limit)]))
+    recorder = Recorder(tmp_path)
+    for _ in range(2):
+        record_step(recorder, scenario, IN_FAULT, IN_FAULT, seen, format_time(EPOCH))
+    recorder.close()
+    events = map(msgspec.json.decode, (tmp_path / EVENTS_FILE).read_bytes().splitlines())
+    announced = [event for event in events if event["type"].startswith("Fault")]
+    for event, (type_, words) in zip(announced, expected, strict=True):
+        assert event["type"] == type_
+        assert words in event["message"]
+
+
+@pytest.mark.slow
+def test_no_scenario_of_the_library_gets_a_warning_at_its_own_rate() -> None:
+    warnings = []
+    for path in sorted((ROOT / "chaos/scenarios").glob("*.yaml")):
+        scenario = ScenarioSpec.model_validate(yaml.safe_load(path.read_text())["spec"])
+        load = scenario.load
+        if load is None or load.locustfile is not None or not load.arrival.operations_per_second:
+            continue
+        seen = observe(load.arrival.operations_per_second)
+        minimum = SYSTEMS[load.system.kind].clients.load_profile({}).min_operations_per_fault
+        seen = replace(seen, load=replace(seen.load, min_operations_per_fault=minimum))
+        warnings += [
+            (path.stem, describe_shortfall(scenario, index, seen)) for index in range(len(scenario.timeline))
+        ]
+    assert warnings
+    assert [(name, warning) for name, warning in warnings if warning] == []
+
+
+def test_the_settings_for_a_stores_faults_are_refused_for_a_service() -> None:
+    scenario = spec(timeline=[entry(extendUpTo="1m")], minimumOperationsPerFault=100, expect=None)
+    errors = [error.split()[0] for error in steady_state_errors(scenario, of_requests=True)]
+    assert errors == ["minimumOperationsPerFault", "timeline[0].extendUpTo"]
+
+
+@pytest.mark.parametrize(
+    ("rate", "during", "settled_s"),
+    [(100, "after", 3), (10, "after", 12.5), (10, "fault", 3), (1, "after", 3 + MAX_OVERTIME_S)],
+)
+def test_the_last_period_waits_for_the_requests_that_its_bound_needs(rate, during, settled_s) -> None:
+    """A bound that tolerates no error needs 100 requests, and each of the 20 users may have one open."""
+    periods = LastPeriods()
+
+    def count(world: SimulatedWorld) -> None:
+        if (status := world.seen.load.status) is not None:
+            status = msgspec.structs.replace(status, ok=int(rate * (world.now - EPOCH).total_seconds()))
+            counts = periods.count(world.scenario, world.progress, status, world.now)
+            world.seen = replace(world.seen, last_requests=counts)
+
+    scenario = spec(expect=[{"check": "errorRate", "during": during, "atMost": "0"}])
+    progress = SimulatedWorld(scenario, bend=count).run().progress
+    lasted = progress.started_at("FinalRead") - progress.started_at("Settle")
+    assert lasted.total_seconds() == pytest.approx(settled_s, abs=0.6)
+    assert progress.reasons == ()
