@@ -16,7 +16,7 @@ QUICK = ROOT / "tests" / "e2e" / "scenarios" / "quick.yaml"
 def test_two_scenarios_in_two_namespaces_run_at_once(world_lab: Lab, tmp_path: Path) -> None:
     runs: list[subprocess.Popen[str]] = []
     # The two share the cores for which the scenario's load is sized.
-    half = ("--set", "load.arrival.operationsPerSecond=250", "--set", "warmUp.minimumOperationsPerSecond=100")
+    half = ("--set", "load.arrival.operationsPerSecond=250")
     try:
         for name in ("left", "right"):
             out = str(tmp_path / name)

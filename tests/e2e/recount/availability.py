@@ -63,16 +63,33 @@ def _due(call: Call) -> int:
     return int(min(call.start, call.invoke.get("intended", call.start)))
 
 
-@rule(r"^This machine managed <n> of the <n> operations/s \D+<n> writes/s")
-def managed(run: Run, match: re.Match[str]) -> Values:
-    """Over the last five seconds before the first fault, but from a second after the load was lowered.
-
-    The rate that was wanted is a setting, which neither file has.
-    """
+def baseline(run: Run) -> tuple[int, int]:
+    """The last five seconds before the first fault, but from a second after the load was lowered."""
     end = run.faults[0].start if run.faults else ([c for c in run.calls if c.is_write] or run.calls)[-1].start
     changes = [line["value"] for line in run.history if (line["process"], line["f"]) == ("nemesis", "load")]
     settled = [change["timeNs"] + SECOND for change in changes if change.get("by") == "lab"]
     start = max(run.calls[0].start, end - 5 * SECOND, *(each for each in settled if each + SECOND <= end))
+    return start, end
+
+
+@rule(r"^(?:The fault|Fault <n>) was extended from (\S+) to (\S+),")
+def extended(run: Run, match: re.Match[str]) -> Values:
+    index = int(match[1] or 1) - 1
+    written = run.record["spec"]["timeline"][index]["fault"]["spec"]["duration"]
+    faults = (fault for fault in run.record["faults"] if fault["name"].endswith(f"-{index + 1}"))
+    yield match[1], written, next(faults)["spec"]["duration"]
+
+
+@rule(r"^The scenario lowered the operations that a fault must meet from <n> to <n>")
+def lowered_minimum(run: Run, match: re.Match[str]) -> Values:
+    """The default is the system's, which no file has."""
+    yield match[1], str(run.record["spec"]["minimumOperationsPerFault"])
+
+
+@rule(r"^This machine managed <n> of the <n> operations/s \D+<n> writes/s")
+def managed(run: Run, match: re.Match[str]) -> Values:
+    """The rate that was wanted is a setting, which neither file has."""
+    start, end = baseline(run)
     due = [call.is_write for call in run.calls if start <= _due(call) < end]
     seconds = (end - start) / SECOND
     yield f"{len(due) / seconds:.0f}", match[2], f"{sum(due) / seconds:.0f}"

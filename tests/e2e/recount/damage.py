@@ -3,9 +3,10 @@
 import json
 import re
 from collections import defaultdict
+from itertools import pairwise
 
 from . import clocks, lesson, shards
-from .availability import longest_gap
+from .availability import baseline, longest_gap
 from .bounds import percent
 from .data import without_lost
 from .files import Call, Json, Run
@@ -136,6 +137,22 @@ def longest_outage(run: Run, _: re.Match[str]) -> Values:
 @rule(r"the takeover took longer than <time>")
 def no_takeover(run: Run, _: re.Match[str]) -> Values:
     return [(length(fault.end - fault.start),) for fault in run.faults]
+
+
+@rule(r"the (takeover took|longest outage lasted) at least <time>")
+def sparse_outage(run: Run, match: re.Match[str]) -> Values:
+    """What was measured, less four times the baseline's longest gap between successful writes."""
+    calls, (start, end) = without_lost(run), baseline(run)
+    times = sorted(
+        call.end for call in calls if call.is_write and call.outcome == "ok" and start <= call.end < end
+    )
+    resolution = 4 * max(later - earlier for earlier, later in pairwise(times))
+    if match[1] == "takeover took":
+        measured = round(lesson.failover(run) * 10**6)
+    else:
+        gaps = (longest_gap(calls, fault.start, fault.end) for fault in run.faults)
+        measured = max(until - since for since, until in gaps)
+    yield match[1], length(measured - resolution)
 
 
 @rule(r"the takeover took <time>")

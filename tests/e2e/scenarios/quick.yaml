@@ -16,9 +16,10 @@ spec:
     mix: {read: 40, write: 25, cas: 10, append: 15, incr: 10}
     keys: {count: 20, distribution: uniform}
     operationTimeout: 500ms
-  warmUp: {duration: 2s, minimumOperationsPerSecond: 200}
+  warmUp: {duration: 2s}
   timeline:
     - at: 1s
+      extendUpTo: 20s
       fault:
         kind: NetworkPartition
         spec:

@@ -188,7 +188,7 @@ def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
             return CheckRecord(name, "pass", 0, 0.0, compared, held=damage.clause)
     elif measure.at_least_ms is not None:
         length_ms = max(measure.at_least_ms, 0.0)
-        damage = _too_long(f"{lasted} longer than", length_ms, measure)
+        damage = _too_long(f"{lasted} at least", length_ms, measure)
         compared = f"between {length_ms:.0f} and {measure.at_most_ms:.0f} ms; at most {limit} expected"
     else:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {measure.reason}")

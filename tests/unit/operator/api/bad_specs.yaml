@@ -1001,6 +1001,16 @@
       load: {system: {kind: ShardedStore, name: demo}}
       expect: [{check: balanced, atMost: 1500ms}]
   says: [a number here, '"1.25"']
+- name: a fault that may be extended for hours
+  resource:
+    kind: Scenario
+    metadata: {name: bad}
+    spec:
+      systems: [{kind: RaftCluster, metadata: {name: demo}}]
+      load: {system: {kind: RaftCluster, name: demo}}
+      timeline: [{at: 1s, extendUpTo: 2h, fault: {kind: ProcessFault, spec: {action: pause, duration: 5s}}}]
+      expect: [{check: linearizable}]
+  says: [extendUpTo must be at most 1h]
 - name: a failover in numbers
   resource:
     kind: Scenario

@@ -24,7 +24,7 @@ from tests.unit.operator.judge.sample import (
     at,
     sample,
 )
-from tests.unit.operator.judge.short_run import judged
+from tests.unit.operator.judge.short_run import judged, recounted
 
 DENSE, SPARSE = 200, 50
 """Writes per second: enough for a figure in milliseconds, and too few."""
@@ -71,7 +71,7 @@ def add_machine(run: Sample, delay_ms: float, *, by_others: bool = True, from_s:
     ids=["fast", "starved", "slow and starved", "hardly starved", "the store spins", "starved later"],
 )
 def test_a_busy_machine_excuses_only_what_it_can_have_added(tmp_path, outage_ms, machine, verdict) -> None:
-    document = judged(add_machine(failover_run(outage_ms), **machine), tmp_path)
+    document = recounted(add_machine(failover_run(outage_ms), **machine), tmp_path)
     assert document.verdict == verdict
     assert document.doubts == (("machineBusy",) if verdict == "Inconclusive" else ())
 
@@ -122,7 +122,7 @@ def test_the_verdict_states_the_length_of_an_extended_fault(tmp_path: Path) -> N
     }
     run = failover_run(500, timeline=[entry])
     run.change(faults=(replace(run.record.faults[0], spec={"duration": "10s"}),))
-    assert any("extended from 6s to 10s" in note for note in judged(run, tmp_path).notes)
+    assert any("extended from 6s to 10s" in note for note in recounted(run, tmp_path).notes)
 
 
 @pytest.mark.parametrize(("leader", "verdict"), [("demo-3", "Inconclusive"), ("demo-0", "Fail")])

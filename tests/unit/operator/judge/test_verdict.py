@@ -166,8 +166,8 @@ def test_a_slow_failover_fails_a_run_that_counts(tmp_path: Path) -> None:
     assert "at most 300ms expected" in verdict.reasons[0]
 
 
-@pytest.mark.parametrize(("at_most", "result"), [("3s", "pass"), ("300ms", "unknown")])
-def test_at_a_low_rate_no_number_is_stated_and_a_bound_can_hold_but_not_be_broken(
+@pytest.mark.parametrize(("at_most", "result"), [("3s", "pass"), ("650ms", "unknown"), ("300ms", "fail")])
+def test_at_a_low_rate_no_number_is_stated_and_only_a_clear_case_is_decided(
     tmp_path: Path, at_most: str, result: str
 ) -> None:
     made = sample(rate=200)
