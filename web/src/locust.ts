@@ -7,6 +7,7 @@ import type { Change } from "./model/contract.ts";
 import { el, say, set, show } from "./ui/dom.ts";
 import { History } from "./model/history.ts";
 import { Player } from "./model/player.ts";
+import { currentRun } from "./model/state.ts";
 import { Story } from "./views/story.ts";
 import { Timeline } from "./timeline/timeline.ts";
 import { count, moment } from "./model/words.ts";
@@ -90,8 +91,10 @@ class Tab {
           say(this.#link, "Live");
           set(this.#link, "class", "stream on");
         } catch {
-          say(this.#link, "The load does not answer. Its run may be over");
-          set(this.#link, "class", "stream off");
+          const phases = currentRun(this.#history.latest)?.phases ?? [];
+          const isOver = phases.some(({ name }) => name === "FinalRead" || name === "Check");
+          say(this.#link, isOver ? "The load has finished" : "The load does not answer. Its run may be over");
+          set(this.#link, "class", isOver ? "stream" : "stream off");
         }
       }
       if (!more) await new Promise((resolve) => setTimeout(resolve, ASK_MS));

@@ -6,6 +6,8 @@ import { TICK_MS } from "./model/contract.ts";
 import type { Change } from "./model/contract.ts";
 import { Actions } from "./views/actions.ts";
 import { el, say, set, show } from "./ui/dom.ts";
+import { setWorld } from "./ui/world.ts";
+import { currentRun } from "./model/state.ts";
 import { ALL_S, clockAheadMs, follow, proofs, replay } from "./model/feed.ts";
 import { Scope } from "./model/namespaces.ts";
 import { Panel } from "./ui/panel.ts";
@@ -53,6 +55,11 @@ class Page {
     this.#proofs = new Proofs(proofs, view);
     view.drawn = (state) => {
       this.#empty.hidden = !!run || !this.#connected || view.systems.childElementCount > 0;
+      // Its commands depend on the world.
+      show(this.#empty, state.world, () => [
+        el("h2", {}, "Nothing is running"), el("p", {}, "Press “Run a scenario”, or take one of these ways in:"),
+        waysIn({ see: () => this.#actions.offerScenarios(), learn: "?learn", test: "manual/your-own-service.html" }),
+      ]);
       this.#proofs.update();
       this.#actions.update(state);
       if (!run) this.#offerNamespaces();
@@ -64,10 +71,6 @@ class Page {
       location.search = value && `?namespace=${encodeURIComponent(value)}`;
     });
     view.story.replays = !run;
-    this.#empty.append(
-      el("h2", {}, "Nothing is running"), el("p", {}, "Press “Run a scenario”, or take one of these ways in:"),
-      waysIn({ see: () => this.#actions.offerScenarios(), learn: "?learn", test: "manual/your-own-service.html" }),
-    );
     document.body.append(
       el("header", { class: "top" }, el("h1", {}, "Faultlab"), this.#link, this.#namespaces,
         run ? null : this.#actions.root,
@@ -103,9 +106,13 @@ class Page {
     this.#leave?.();
     this.#leave = follow(this.#take, (yes) => {
       this.#connected = yes;
+      const { latest } = this.#view.history;
+      // `faultlab run` stops the world that it started as soon as the run has its verdict.
+      const hasStopped = !yes && latest.world === "embedded" && !!currentRun(latest)?.verdict;
+      document.body.classList.toggle("stopped", hasStopped);
       if (yes) return this.#sayWhen();
-      say(this.#link, "Not connected. Trying again");
-      set(this.#link, "class", "stream off");
+      say(this.#link, hasStopped ? "The run is over and the lab has stopped. The terminal says where the report is." : "Not connected. Trying again");
+      set(this.#link, "class", hasStopped ? "stream" : "stream off");
     }, backS);
   }
 
@@ -146,6 +153,7 @@ class Page {
     this.#heardMs = performance.now();
     const change = this.#scope.filter(received);
     if (!change) return;
+    if (change.type === "lab") setWorld(change.world ?? "");
     history.take(change);
     if (player.following && change.atMs > this.#now() - FRESH_MS) this.#view.pass(change);
   };

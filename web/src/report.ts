@@ -24,8 +24,9 @@ async function unpack(text: string): Promise<Recording> {
   return (await new Response(plain).json()) as Recording;
 }
 
-/** What a run is about: the middle of its first fault, or else what its load has led to. */
+/** What a run is about: the middle of its first fault, or else what its load has led to. Locks are compared by their outcome. */
 function telling({ history, endMs }: View): number {
+  if (history.locks.size) return endMs;
   const first = [...history.faults.values()].sort((a, b) => (a.beganMs ?? 0) - (b.beganMs ?? 0))[0];
   if (first) return ((first.beganMs ?? 0) + ended(first, history.lastMs)) / 2;
   const finalRead = currentRun(history.latest)?.phases?.find((phase) => phase.name === "FinalRead");
@@ -56,6 +57,7 @@ async function show(place: HTMLElement): Promise<void> {
   place.classList.add("plays");
   const seek = (ms: number): void => {
     view.player.seek(ms);
+    place.closest("details")?.setAttribute("open", "");
     place.scrollIntoView({ block: "nearest" });
   };
   for (const proof of proofs) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { strikes, describeFault } from "../node_modules/.tried/model/faults.js";
+import { strikes, describeFault, describeHeal } from "../node_modules/.tried/model/faults.js";
 
 const edges = (...pairs) => pairs.map(([source, target]) => ({ source, target }));
 const system = { members: ["a", "b", "c"].map((name) => ({ name })) };
@@ -34,4 +34,18 @@ test("a pause before a write strikes each member from its own onset, and a kill 
   assert.deepEqual([strikes(fault, "a", 4), strikes(fault, "a", 5), strikes(fault, "b", 9)], [false, true, false]);
   assert.equal(describeFault(fault), "a and b are paused just before a write");
   assert.equal(describeFault({ makes: "killed", members: ["a"], does: "stops a" }), "a is killed");
+});
+
+test("the end of a fault never repeats the words of its beginning", () => {
+  const slow = [{ source: "a", target: "b", state: "slow" }];
+  const ends = [
+    [{ members: ["a", "b"], edges: edges(["a", "c"], ["b", "c"]) }, "Healed: a and b are connected again"],
+    [{ edges: edges(["a", "c"]) }, "Healed: the links work again"],
+    [{ members: ["a"], edges: slow }, "Healed: the links of a are no longer degraded"],
+    [{ members: ["a"], makes: "paused" }, "Healed: a is no longer paused"],
+    [{ members: ["a"], makes: "killed", kind: "ProcessFault" }, "Healed: the process fault on a has ended"],
+    [{ members: ["a"], makes: "disk full", kind: "DiskFault", does: "fills the disk of a" }, "Healed: the disk fault on a has ended"],
+    [{ kind: "DnsFault" }, "Healed: the dns fault has ended"],
+  ];
+  for (const [fault, words] of ends) assert.equal(describeHeal(fault, system), words);
 });

@@ -15,7 +15,7 @@ test("a run shows its own events and faults, and none of an earlier run", () => 
   const marks = [mark(2, "Shop/lab/shop", "old"), mark(3, "Store/other/own", "a neighbour's"), mark(13, "Store/lab/demo", "new")];
   const faults = [pause(4, "Shop/lab/shop", "shop-0"), pause(12, "Store/lab/demo", "demo-0")];
   assert.deepEqual(lines(marks, faults, 13), ["new", "Fault: demo-0 is paused", "a neighbour's"]);
-  assert.equal(lines(marks, faults, 14)[0], "End of the fault: demo-0 is paused");
+  assert.equal(lines(marks, faults, 14)[0], "Healed: demo-0 is no longer paused");
 });
 
 test("the timeline starts afresh with a run, unless a neighbour lives on", () => {
@@ -28,4 +28,11 @@ test("the timeline starts afresh with a run, unless a neighbour lives on", () =>
 test("a flood of events does not push a fault out", () => {
   const flood = Array.from({ length: 500 }, (_, index) => mark(20 + index, "Store/lab/demo", "again"));
   assert.equal(lines(flood, [pause(12, "Store/lab/demo", "demo-0")], 600).at(-1), "Fault: demo-0 is paused");
+});
+
+test("the elections of a nested system are details, but its alarms are not", () => {
+  const of = "Store/lab/demo";
+  const marks = [mark(12, of, "elected"), { ...mark(13, of, "two leaders"), weight: "alarm" }];
+  const shown = (details) => happened(state, marks, [], 14, details, new Set([of])).map(({ message }) => message);
+  assert.deepEqual([shown(false), shown(true)], [["two leaders"], ["two leaders", "elected"]]);
 });

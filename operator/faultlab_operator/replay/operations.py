@@ -134,7 +134,7 @@ class _Ticker:
                     self._counts.latencies_ms.append(latency_ns / _NS_PER_MS)
             if system is None:
                 continue
-            _hold(self._held, event)
+            _hold(self._held, event, self._since_ms)
             if self._counts.handovers < _MAX_HANDOVERS and self._shown != tuple(self._held.values()):
                 self._counts.handovers += 1
                 self._shown = tuple(self._held.values())
@@ -155,7 +155,7 @@ class _Ticker:
         self._counts, self._end_ms = _Counts(), end_ms + TICK_MS
 
 
-def _hold(held: dict[tuple[str, str], Hold], event: Event) -> None:
+def _hold(held: dict[tuple[str, str], Hold], event: Event, since_ms: int) -> None:
     """Histories of locks have a hold as `[HOLD, TOKEN]`, see contract/locks.py."""
     value: Any = event.value
     if event.f not in ("acquire", "release") or event.key is None or not isinstance(value, list) or not value:
@@ -166,4 +166,6 @@ def _hold(held: dict[tuple[str, str], Hold], event: Event) -> None:
         held.pop(where, None)
     elif event.type == "ok":
         client = owner_of(where[1])[1]
-        held[where] = Hold(event.key, event.member or "", client, value[1] if len(value) > 1 else None)
+        token = value[1] if len(value) > 1 else None
+        acquired_ms = since_ms + event.time // _NS_PER_MS
+        held[where] = Hold(event.key, event.member or "", client, token, acquired_ms=acquired_ms)

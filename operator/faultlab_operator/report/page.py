@@ -95,6 +95,7 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         "events": sections.event_list(run.events, run.record.members),
         "phases": sections.phase_rows(run.record.phases),
         "command": reproduce.command(verdict),
+        "kubectl_command": reproduce.kubectl_command(verdict),
         "secrets_to_supply": reproduce.secrets_to_supply(verdict),
         "manifest": reproduce.manifest_text(verdict),
     }

@@ -21,6 +21,14 @@ def command(verdict: VerdictDocument) -> str:
     return f"faultlab run {verdict.scenario}.yaml -n {verdict.namespace}{where}"
 
 
+def kubectl_command(verdict: VerdictDocument) -> str | None:
+    """Returns the same for a cluster's user who has only kubectl; None unless the run was on a cluster."""
+    if verdict.world in OPTIONS:
+        return None
+    # A Scenario runs once, so applying it over the finished one would start nothing.
+    return f"kubectl replace --force -n {verdict.namespace} -f {verdict.scenario}.yaml"
+
+
 def manifest(verdict: VerdictDocument) -> dict[str, Any]:
     """The Scenario with all defaults, and the seed that chance had."""
     spec = {**(verdict.settings or {}), "seed": verdict.seed}

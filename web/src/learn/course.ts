@@ -66,7 +66,7 @@ export class Course {
 
   async #exercise(name: string): Promise<Page> {
     const exercises = await this.source.exercises?.();
-    if (!exercises) throw new Error("Exercises run on the manual's site, and in a terminal with “faultlab exercise”.");
+    if (!exercises) throw new Error("Exercises run on the manual's site, and with “faultlab exercise” once the command line is installed.");
     const index = exercises.list.findIndex((exercise) => exercise.name === name);
     const [exercise, next] = [exercises.list[index], exercises.list[index + 1]];
     if (!exercise) throw new Error(`There is no exercise “${name}”.`);

@@ -1,7 +1,8 @@
 /** The end of a lesson: its task, its exercise, its sandbox, its scenario and something to read. */
 
-import { command } from "../ui/command.ts";
+import { labCommand } from "../ui/command.ts";
 import { el } from "../ui/dom.ts";
+import { kubectlRun } from "../ui/world.ts";
 import type { Suggestion } from "./documents.ts";
 import { exerciseLink } from "./link.ts";
 import type { Source } from "./source.ts";
@@ -31,7 +32,8 @@ function opener({ kind, target, answer }: Suggestion, source: Source): HTMLEleme
 export function drawEnding(suggestions: Suggestion[], source: Source): HTMLElement | false {
   const draw = (suggestion: Suggestion): HTMLElement => {
     const needsCommand = suggestion.kind === "scenario" || (suggestion.kind === "exercise" && !source.exercises);
-    return el("li", suggestion.kind === "task" ? { class: "to-work-out" } : {}, el("h4", {}, suggestion.heading), el("p", {}, suggestion.text), needsCommand && command(suggestion.command), opener(suggestion, source));
+    const withKubectl = suggestion.kind === "scenario" ? kubectlRun(suggestion.target) : undefined;
+    return el("li", suggestion.kind === "task" ? { class: "to-work-out" } : {}, el("h4", {}, suggestion.heading), el("p", {}, suggestion.text), needsCommand && labCommand(suggestion.command, withKubectl), opener(suggestion, source));
   };
   return suggestions.length > 0 && el("div", { class: "ending" }, el("h3", {}, "Where to go from here"), el("ul", {}, ...suggestions.map(draw)));
 }

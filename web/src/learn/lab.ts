@@ -2,6 +2,7 @@
 
 import { follow } from "../model/feed.ts";
 import { el, say } from "../ui/dom.ts";
+import { setWorld } from "../ui/world.ts";
 import { token } from "../views/actions.ts";
 import { FRESH_MS, View } from "../views/view.ts";
 import { Course } from "./course.ts";
@@ -96,7 +97,10 @@ class Lab implements Source {
   }
 }
 
-export function showCourse(): void {
+export async function showCourse(): Promise<void> {
+  // Without an answer the course says so itself, when it asks for its contents.
+  const { world = "" } = await json<{ world?: string }>("v1/lab").catch(() => ({ world: "" }));
+  setWorld(world);
   const course = new Course(new Lab());
   document.body.append(el("header", { class: "top" }, el("a", { class: "brand", href: "./" }, "Faultlab"),
     el("nav", {}, el("a", { href: "#" }, "Lessons"), el("a", { href: "./" }, "Back to live"), el("a", { href: "manual/", target: "_blank" }, "Manual"))), course.root);

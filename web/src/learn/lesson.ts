@@ -1,6 +1,6 @@
 /** A lesson's seven steps. Each appears below the one before, so the run can be watched again at any time. */
 
-import { command } from "../ui/command.ts";
+import { command, labCommand } from "../ui/command.ts";
 import { el, set } from "../ui/dom.ts";
 import type { Control, Entry, Opening, Played, Reply, Run, Settings, SideBySide } from "./documents.ts";
 import { drawEnding } from "./ending.ts";
@@ -118,7 +118,7 @@ export class LessonView {
     const view = new RunView(played.run, { name: "The run", ended: ask, onward: () => goTo(ask()) });
     const recorded = played.run.origin === "recorded" && this.opening.command;
     section.append(view.root, hint(origin(played.run) + (recorded ? " With the lab installed, this command runs it live:" : "")));
-    if (recorded) section.append(command(recorded));
+    if (recorded) section.append(labCommand(recorded));
     // The page can scroll only as far as it is long, and the picture makes it longer.
     view.draw();
     if (!section.contains(document.activeElement)) return;
@@ -234,6 +234,6 @@ export class LessonView {
       el("p", {}, "This link leads to the lesson with these settings:"),
       handout,
       el("p", {}, live ? "With the lab installed, this takes it on real processes in a terminal:" : `It runs only in the simulator. ${notLive}`),
-      !!live && command(live));
+      !!live && labCommand(live));
   }
 }

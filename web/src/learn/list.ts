@@ -1,6 +1,6 @@
 /** The course's first page: the first path, the chapters and the exercises, with what is done. */
 
-import { command } from "../ui/command.ts";
+import { labCommand } from "../ui/command.ts";
 import { el } from "../ui/dom.ts";
 import { waysIn } from "../views/ways-in.ts";
 import type { Contents, Entry } from "./documents.ts";
@@ -60,10 +60,10 @@ export function drawList(source: Source, contents: Contents, exercises: Exercise
       el("p", {}, "Write the few missing lines of a real protocol in Python. The simulator then looks for a disaster that breaks them."),
       ...exercises
         ? [el("ul", { class: "entries" }, ...exercises.list.map(({ name, title }) => item(exerciseLink(name), title, progress.isDone("exercise", name))))]
-        : [el("p", {}, "They run ", el("a", { href: `${source.manual}learn/index.html` }, "on the manual's site"), ", and in a terminal:"), command("faultlab exercise")]),
+        : [el("p", {}, "They run ", el("a", { href: `${source.manual}learn/index.html` }, "on the manual's site"), ", and in a terminal:"), labCommand("faultlab exercise")]),
     el("section", { class: "card" }, el("h2", {}, "Build your own"),
       el("p", {}, "Write a node in any language, and take it ", el("a", { href: `${source.manual}build-your-own.html` }, "from echo to a replicated log"), "."),
-      command("faultlab test --init python")),
+      labCommand("faultlab test --init python")),
     el("section", {}, el("h2", {}, "Three ways into the lab"),
       waysIn({ see: source.failover, learn: lessonLink((next ?? lessonsOf(contents)[0])?.name ?? ""), test: `${source.manual}your-own-service.html` })),
     reset(redraw),

@@ -202,6 +202,8 @@ export interface Hold {
   member: string;
   client: number;
   token?: number;
+  leaseLeftMs?: number;
+  acquiredMs?: number;
 }
 
 export interface Holds extends Dated {

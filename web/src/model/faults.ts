@@ -59,6 +59,22 @@ export function describeFault(fault: PastFault, now?: System): string {
   return fault.does || plain(fault.kind);
 }
 
+/** The end of a fault, in words that cannot be taken for its beginning. `now`: as for `describeFault`. */
+export function describeHeal(fault: PastFault, now?: System): string {
+  const { members = [], makes = "", kind } = fault;
+  const who = names(members, fault.among ?? now);
+  const be = members.length > 1 ? "are" : "is";
+  const edges = edgesOf(fault);
+  if (!makes && edges.length) {
+    const links = who ? `the links of ${who}` : "the links";
+    if (edges.every((edge) => edge.state === "slow")) return `Healed: ${links} are no longer degraded`;
+    return who ? `Healed: ${who} ${be} connected again` : `Healed: ${links} work again`;
+  }
+  if (who && (makes === "paused" || makes === "lying")) return `Healed: ${who} ${be} no longer ${makes}`;
+  // The end of a kill or a deletion does not say that the member is back.
+  return `Healed: the ${plain(kind)}${who && ` on ${who}`} has ended`;
+}
+
 /** For where `describeFault` does not fit: whom it hits and how, then only how. */
 export function shortLabels(fault: Fault): string[] {
   const [{ members = [], makes, kind }, edges] = [fault, edgesOf(fault)];

@@ -1,7 +1,7 @@
 /** The lines of "What happened": the events and faults of the run that is shown. Pure. */
 
 import type { Fault, Mark } from "./contract.ts";
-import { describeFault } from "./faults.ts";
+import { describeFault, describeHeal } from "./faults.ts";
 import { namespaceOf } from "./namespaces.ts";
 import { currentRun } from "./state.ts";
 import type { State } from "./state.ts";
@@ -30,7 +30,7 @@ function marksOfFault(fault: Fault, state: State): Mark[] {
   const does = describeFault(fault, state.systems.get(of ?? ""));
   const marks: Mark[] = [];
   if (beganMs !== undefined) marks.push({ type: "mark", atMs: beganMs, of, event: "FaultBegan", message: `Fault: ${does}` });
-  if (endedMs !== undefined) marks.push({ type: "mark", atMs: endedMs, of, event: "FaultEnded", message: `End of the fault: ${does}` });
+  if (endedMs !== undefined) marks.push({ type: "mark", atMs: endedMs, of, event: "FaultEnded", message: describeHeal(fault, state.systems.get(of ?? "")) });
   return marks;
 }
 
@@ -39,14 +39,16 @@ function repeats(mark: Mark, before?: Mark): boolean {
   return mark.event === "ElectionStarted" && (before?.event === "ElectionStarted" || mark.facts?.kind === "preVote");
 }
 
-/** The newest first, up to `atMs`. Faults are counted apart, so that a flood of events does not push them out. */
-export function happened(state: State, marks: readonly Mark[], faults: Iterable<Fault>, atMs: number, details: boolean): Mark[] {
+/** The newest first, up to `atMs`. Faults are counted apart, so that a flood of events does not push them out.
+ * The events of the systems in `nested` count as details. */
+export function happened(state: State, marks: readonly Mark[], faults: Iterable<Fault>, atMs: number, details: boolean, nested: ReadonlySet<string> = new Set()): Mark[] {
   const earlier = beforeTheRun(state);
   const shown = (mark: Mark): boolean => mark.atMs <= atMs && !earlier(mark.of, mark.atMs);
   const events: Mark[] = [];
   for (let index = marks.length - 1; index >= 0 && events.length < LINES; index--) {
     const mark = marks[index] as Mark;
-    if ((details || (mark.weight !== "detail" && !repeats(mark, marks[index - 1]))) && shown(mark)) events.push(mark);
+    const isDetail = mark.weight === "detail" || repeats(mark, marks[index - 1]) || (nested.has(mark.of ?? "") && mark.weight !== "alarm");
+    if ((details || !isDetail) && shown(mark)) events.push(mark);
   }
   const ofFaults = [...faults].slice(-LINES).flatMap((fault) => marksOfFault(fault, state)).filter(shown).slice(-LINES);
   return [...events, ...ofFaults].sort((a, b) => b.atMs - a.atMs);

@@ -15,7 +15,7 @@ export interface Plan {
 }
 
 /** From this width on, clients are at the left side; on narrower screens above. */
-const WIDE = 520;
+const WIDE = 490;
 
 /** Things that a system has side by side, a row for each; members of none go in the first. */
 export function rows(parts: readonly (string | undefined)[], width: number): Plan & { titles: [string, Point][] } {
@@ -43,7 +43,7 @@ export function plan(members: number, clients: number, width: number, margin = 5
   const top = clients && !wide ? 84 : 0;
   const left = clients && wide ? 150 : 0;
   // A large ring grows downwards, so that each member's labels have room.
-  const height = (members <= 1 ? 190 : members <= 3 ? 330 : Math.max(410, members * (wide ? 64 : 72))) + top;
+  const height = (members <= 1 ? 190 : members <= 3 ? 330 : Math.max(wide && members <= 5 ? 350 : 410, members * (wide ? 64 : 72))) + top;
   const across = Math.min(290, (width - left) / 2 - margin);
   const down = (height - top) / 2 - 71;
   const middle = { x: left + (width - left) / 2, y: top + (height - top) / 2 - 14 };

@@ -2,7 +2,7 @@
 
 import { isRecent, track } from "./clashes.ts";
 import type { Overlap } from "./clashes.ts";
-import type { Change, Fault, Holds, Load, LogEnds, Run, Slice, Spread, System } from "./contract.ts";
+import type { Change, Fault, Hold, Holds, Load, LogEnds, Run, Slice, Spread, System } from "./contract.ts";
 
 type Table<T> = ReadonlyMap<string, T>;
 
@@ -15,6 +15,8 @@ export interface State {
   runs: Table<Run>;
   spreads: Table<Spread>;
   holds: Table<Holds>;
+  /** By system and lock: the latest hold that was seen, even if it has ended. */
+  lastHolds: Table<Readonly<Record<string, Hold>>>;
   /** Locks with two holders, now or a moment ago. */
   overlaps: readonly Overlap[];
   /** By system and member: how far each log goes, gathered from the ticks. */
@@ -27,7 +29,7 @@ export interface State {
 
 export const EMPTY: State = {
   atMs: 0, world: "", systems: new Map(), loads: new Map(), faults: new Map(), runs: new Map(),
-  spreads: new Map(), holds: new Map(), overlaps: [], logs: new Map(), goneMs: new Map(), slices: new Map(),
+  spreads: new Map(), holds: new Map(), lastHolds: new Map(), overlaps: [], logs: new Map(), goneMs: new Map(), slices: new Map(),
 };
 
 const byId = <T extends { id: string }>(all: readonly T[] = []): Table<T> => new Map(all.map((one) => [one.id, one]));
@@ -62,15 +64,18 @@ export function apply(state: State, change: Change): State {
       return { ...state, atMs, runs: put(state.runs, change.id, change) };
     case "spread":
       return { ...state, atMs, spreads: put(state.spreads, change.id, change) };
-    case "holds":
-      return { ...state, atMs, holds: put(state.holds, change.id, change) };
+    case "holds": {
+      const last = { ...state.lastHolds.get(change.id) };
+      for (const hold of change.holds ?? []) last[hold.lock] = hold;
+      return { ...state, atMs, holds: put(state.holds, change.id, change), lastHolds: put(state.lastHolds, change.id, last) };
+    }
     case "gone": {
       const { id } = change;
       return {
         ...state, atMs, systems: without(state.systems, id), loads: without(state.loads, id),
         faults: without(state.faults, id), runs: without(state.runs, id), spreads: without(state.spreads, id),
         holds: without(state.holds, id), overlaps: track(state.overlaps, change), logs: without(state.logs, id), slices: without(state.slices, id),
-        goneMs: state.systems.has(id) ? put(state.goneMs, id, atMs) : state.goneMs,
+        lastHolds: without(state.lastHolds, id), goneMs: state.systems.has(id) ? put(state.goneMs, id, atMs) : state.goneMs,
       };
     }
     case "tick": {

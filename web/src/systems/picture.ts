@@ -80,6 +80,8 @@ export interface Picture<Memory = undefined> {
   alarms?(scene: Scene<Memory>, usual: string[]): string[];
   /** Entries after those of the document's legend. */
   legend?(scene: Scene<Memory>): Key[];
+  /** HTML that says more at a glance than the members do. It comes first, and the members are folded below it. */
+  summary?(scene: Scene<Memory>): Panel;
   /** Below the members, drawn as in the lessons. */
   state?(scene: Scene<Memory>): StatePanel[];
   /** HTML below the members, for what the lessons have no panel for. */

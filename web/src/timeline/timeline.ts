@@ -15,6 +15,7 @@ import { isLarge } from "../model/workloads.ts";
 import { drawLanes, ended, heightOf, lanesOfPods } from "./lanes.ts";
 import type { Lane, Rows } from "./lanes.ts";
 import { located, spansNamespaces } from "../model/namespaces.ts";
+import { findParents } from "../model/nesting.ts";
 import type { Player } from "../model/player.ts";
 import { currentRun, hasTerms, leadership } from "../model/state.ts";
 import { count, moment } from "../model/words.ts";
@@ -82,12 +83,12 @@ export class Timeline {
     );
     this.root = el(
       "section", { class: "card timeline", "aria-label": "Timeline" },
-      el("header", {}, this.#heading,
+      el("header", {}, this.#heading, this.#slider,
         el("div", { class: "tools" }, this.#choice, this.#play, this.#live, speed,
           press("−", "Show more time", () => player.zoom(ZOOM, this.#anchor(middle()), this.#longest())),
           press("+", "Show less time", () => player.zoom(1 / ZOOM, this.#anchor(middle()), this.#longest())),
           press("All", "Show all time", () => void this.older().then(() => player.fit(this.firstMs(), this.endMs()))))),
-      this.#slider, this.#axis,
+      this.#axis,
     );
     this.#listen();
     whenColoursChange(() => [this.#rates, this.#latency].forEach((chart) => chart.forget()));
@@ -176,7 +177,9 @@ export class Timeline {
     const all = [...history.systems.values()].filter(({ id }) => history.latest.systems.has(id) || this.#seen(id, firstMs, toMs));
     this.#offer(all);
     const systems = all.filter((one) => !this.#only || one.id === this.#only);
-    const lanes = systems.flatMap((system) => this.#lanes(system, sinceMs));
+    // The elections behind a lock have lanes only if their system is chosen.
+    const nested = findParents(systems);
+    const lanes = systems.filter(({ id }) => !nested.has(id)).flatMap((system) => this.#lanes(system, sinceMs));
     const ids = new Set(systems.map((one) => one.id));
     return {
       fromMs, toMs, endMs, lanes, labels: (fault) => [this.#label(fault), ...shortLabels(fault)],

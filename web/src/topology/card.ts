@@ -13,7 +13,7 @@ import type { Picture, Scene } from "../systems/picture.ts";
 import { PICTURES } from "../systems/table.ts";
 import { el, say, set, show } from "../ui/dom.ts";
 import { helpOf, legendOf } from "./legend.ts";
-import { logsOf } from "./logs.ts";
+import { LOGS_HELP, logsOf } from "./logs.ts";
 import { Recollection } from "./memory.ts";
 import { Topology } from "./topology.ts";
 import type { Chosen } from "./topology.ts";
@@ -26,11 +26,11 @@ function secondLeaders({ system, members }: Scene<unknown>): string[] {
   return [`${leadership(system)}, and ${others.join(", ")} still ${others.length > 1 ? "believe they lead" : "believes it leads"}`];
 }
 
+const readiness = ({ message, ready }: System): string => message || (ready ? "Ready" : "Starting");
+
 function calmStatus(system: System): string {
   if (system.leader) return leadership(system);
-  if (system.message) return system.message;
-  if (hasTerms(system)) return leadership(system);
-  return system.ready ? "Ready" : "Starting";
+  return !system.message && hasTerms(system) ? leadership(system) : readiness(system);
 }
 
 const drawKey = ({ sign, tone = "plain", text }: Key): HTMLElement => el("span", { class: sign && `sign sign-${sign} tone-${tone}` }, text);
@@ -38,6 +38,9 @@ const drawKey = ({ sign, tone = "plain", text }: Key): HTMLElement => el("span",
 export class SystemCard {
   readonly root: HTMLElement;
   readonly topology: Topology;
+  /** For the cards of the systems that run as a part of this system. */
+  readonly nested = el("div", { class: "nested" });
+  readonly #summary = el("div", { class: "overview" });
   readonly #workloads: Workloads;
   readonly #picture: Picture<unknown>;
   readonly #recollection: Recollection<unknown>;
@@ -46,6 +49,7 @@ export class SystemCard {
   readonly #faults = el("ul", { class: "faults" });
   readonly #legend = el("p", { class: "legend" });
   readonly #state = el("div", { class: "shared" });
+  readonly #logs = el("div", { class: "shared member-logs" });
   readonly #panel = el("div", { class: "own" });
   readonly #help = el("details", { class: "help" });
   readonly #load = el("a", { hidden: true }, "Its load in Locust");
@@ -55,10 +59,14 @@ export class SystemCard {
     this.#recollection = new Recollection(id, this.#picture.memory);
     this.topology = new Topology(id, this.#picture, choose);
     this.#workloads = new Workloads(id, choose);
+    const members = [el("div", { class: "members" }, this.topology.root, this.#logs), this.#workloads.root, this.#legend, this.nested];
+    const body = this.#picture.summary
+      ? [this.#summary, el("details", { class: "pods-of-system" }, el("summary", {}, "The pods and their faults"), ...members)]
+      : members;
     this.root = el(
       "section", { class: `card system${drawing?.picture ? ` picture-${drawing.picture}` : ""}`, "aria-label": `${name} in ${namespaceOf(id)}` },
-      el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${namespaceOf(id)}`)), this.#status), this.#gone, this.#faults, this.topology.root,
-      this.#workloads.root, this.#legend, this.#state, this.#panel, this.#load, this.#help,
+      el("header", {}, el("h2", {}, name, " ", el("small", {}, `${kind} in namespace ${namespaceOf(id)}`)), this.#status), this.#gone, this.#faults,
+      ...body, this.#state, this.#panel, el("footer", {}, this.#help, this.#load),
     );
   }
 
@@ -76,7 +84,7 @@ export class SystemCard {
     };
     const usual = secondLeaders(scene);
     const alarms = this.#picture.alarms?.(scene, usual) ?? usual;
-    say(this.#status, alarms.join(", ") || calmStatus(system));
+    say(this.#status, alarms.join(", ") || (this.#picture.summary ? readiness(system) : calmStatus(system)));
     set(this.#status, "class", `status${!alarms.length && (system.leader || system.ready) ? "" : " bad"}`);
     const faults = standing(state, id);
     show(this.#faults, JSON.stringify([faults.map((one) => one.id), Math.floor(atMs / 1000)]), () =>
@@ -94,13 +102,16 @@ export class SystemCard {
     if (large) this.#workloads.update(scene);
     // Kept without members, so that a hidden ring costs nothing.
     this.topology.update(large ? { ...scene, system: { ...system, members: [] }, members: [], faults: [] } : scene);
-    const legend = large ? WORKLOAD_KEYS : [...legendOf(scene), ...(this.#picture.legend?.(scene) ?? [])];
+    const legend = large ? WORKLOAD_KEYS : [...legendOf(scene, this.topology.captions), ...(this.#picture.legend?.(scene) ?? [])];
     show(this.#legend, JSON.stringify(legend), () => legend.map(drawKey));
     const logs = logsOf(scene, this.topology.behind);
-    showState(this.#state, [...(logs ? [logs] : []), ...(this.#picture.state?.(scene) ?? [])]);
+    showState(this.#logs, logs ? [logs] : []);
+    showState(this.#state, this.#picture.state?.(scene) ?? []);
+    const summary = this.#picture.summary?.(scene);
+    if (summary) show(this.#summary, summary.key, summary.draw);
     const panel = this.#picture.panel?.(scene);
     show(this.#panel, panel ? `:${panel.key}` : "", () => panel?.draw() ?? []);
-    const help = large ? WORKLOAD_HELP : helpOf(scene);
+    const help = large ? WORKLOAD_HELP : [...helpOf(scene), ...(logs ? [LOGS_HELP] : [])];
     show(this.#help, help.join(), () => [el("summary", {}, "What do I see here?"), ...help.map((text) => el("p", {}, text))]);
   }
 }

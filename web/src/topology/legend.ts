@@ -5,6 +5,7 @@ import { isLeader } from "../model/history.ts";
 import { hasReplicas } from "../model/lag.ts";
 import { hasTerms } from "../model/state.ts";
 import type { Scene } from "../systems/picture.ts";
+import { POSITION_SIGN } from "./look.ts";
 
 const DOTS: Key[] = [
   { sign: "dot", tone: "good", text: "request" },
@@ -13,7 +14,13 @@ const DOTS: Key[] = [
   { sign: "ring", tone: "bad", text: "refused or lost" },
 ];
 
-export function legendOf({ system, state }: Scene<unknown>): Key[] {
+/** `captions`: those below the members. */
+export function legendOf(scene: Scene<unknown>, captions: readonly string[]): Key[] {
+  const showsPositions = captions.some((caption) => caption.includes(POSITION_SIGN));
+  return [...signsOf(scene), ...(showsPositions ? [{ text: `After ${POSITION_SIGN}: its last log entry.` }] : [])];
+}
+
+function signsOf({ system, state }: Scene<unknown>): Key[] {
   if (system.drawing?.legend) return system.drawing.legend;
   if (hasTerms(system)) return [...DOTS, { text: "In the circle: the term." }];
   return hasReplicas(state, system) ? [{ text: "In the circle: the keys that a member stores. Amber: it is behind." }] : [];

@@ -4,7 +4,8 @@ import type { Entry, Log, Logs } from "../learn/mechanism/panels.ts";
 import { count } from "../model/words.ts";
 import type { Scene } from "../systems/picture.ts";
 
-const NOTE = "A solid entry is one that the member knows to be committed. Members that keep up with the leader are drawn as far as all of them have reported.";
+export const LOGS_HELP = "Under Logs, members with the same log share a row. Members that keep up with the leader are drawn as far as all of them have reported.";
+const NOTE = "Solid: known to be committed.";
 
 interface Ends {
   name: string;
@@ -33,7 +34,14 @@ export function logsOf(scene: Scene<unknown>, behind: ReadonlyMap<string, number
   const all = endsOf(scene, behind);
   if (!all.length) return undefined;
   const columnEnds = [...new Set(all.flatMap(({ last, committed }) => [last, committed]))].filter(Boolean).sort((a, b) => a - b);
-  const logs = all.map(({ name, last, committed, reachable }): Log => {
+  const groups = new Map<string, Ends[]>();
+  for (const ends of all) {
+    const key = `${ends.last} ${ends.committed} ${ends.reachable}`;
+    groups.set(key, [...(groups.get(key) ?? []), ends]);
+  }
+  const logs = [...groups.values()].map((group): Log => {
+    const { last, committed, reachable } = group[0] as Ends;
+    const name = group.length > 1 && group.length === scene.members.length ? `all ${group.length} members` : group.map((ends) => ends.name).join(", ");
     const entries = columnEnds.filter((end) => end <= last).map((end, column): Entry => {
       const before = columnEnds[column - 1] ?? 0;
       return { first: before + 1, last: end, text: end - before === 1 ? "1 entry" : `${count(end - before)} entries`, settled: end <= committed };

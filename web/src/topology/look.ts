@@ -6,6 +6,8 @@ import { backlog, end } from "../model/lag.ts";
 import { count, plain } from "../model/words.ts";
 import type { Look, Scene } from "../systems/picture.ts";
 
+/** Before the index of a member's last log entry. */
+export const POSITION_SIGN = "#";
 const COMPACT = new Intl.NumberFormat("en", { notation: "compact" });
 
 function standingOf({ system }: Scene<unknown>, { name, role, reachable }: Member): Look["standing"] {
@@ -29,7 +31,7 @@ export function usualLook(scene: Scene<unknown>, member: Member, behind = 0): Lo
   const does = activity(scene, member, standing);
   const keys = ends?.keys === undefined ? "" : COMPACT.format(ends.keys);
   const pending = member.reachable ? backlog(ends) : "";
-  const position = behind ? `${count(behind)} behind` : entries === undefined ? "" : `#${entries}`;
+  const position = behind ? `${count(behind)} behind` : entries === undefined ? "" : `${POSITION_SIGN}${entries}`;
   const details = [does, keys && `${keys} keys`, pending];
   if (member.term !== undefined) details.push(`term ${member.term}`);
   if (entries !== undefined) details.push(`log up to ${entries}`);

@@ -35,6 +35,8 @@ export class Topology {
   readonly root = svg("svg", { class: "topology", role: "group" });
   /** By member, how many entries it lagged at the last update. */
   behind: ReadonlyMap<string, number> = new Map();
+  /** The members' captions at the last update. */
+  captions: string[] = [];
   readonly #links = svg("g");
   readonly #edges = svg("g", { "aria-hidden": "true" });
   readonly #nodes = svg("g");
@@ -73,12 +75,14 @@ export class Topology {
       const edge = way(system.leader ?? "", name);
       if (!this.#trouble.has(edge)) this.#trouble.set(edge, "slow");
     }
+    this.captions = [];
     for (const member of scene.members) {
       const made = faults.find((fault) => fault.makes && strikes(fault, member.name, atMs))?.makes;
       const usual = usualLook(scene, member, this.behind.get(member.name));
       const look = { ...usual, ...this.picture.look?.(scene, member, usual) };
       // What a fault does to a member explains whatever else could be said of it.
       if (made) look.caption = made;
+      this.captions.push(look.caption);
       this.#members.get(member.name)?.draw(look, made);
     }
     for (const load of this.#loads) {

@@ -1,4 +1,13 @@
 import { el, say } from "./dom.ts";
+import { isOnCluster } from "./world.ts";
+
+/** A `faultlab` command. On a cluster it gives way to `withKubectl`, or else says how to get the program. */
+export function labCommand(text: string, withKubectl?: string): HTMLElement {
+  if (!isOnCluster()) return command(text);
+  if (withKubectl) return command(withKubectl);
+  return el("div", { class: "needs-install" }, command(text),
+    el("p", { class: "hint" }, "Needs the command line: ", el("code", {}, "pipx install ."), " in the checkout."));
+}
 
 /** A line to type or to hand on, with a button that copies it. */
 export function command(text: string): HTMLElement {

@@ -8,14 +8,16 @@ import { located } from "../model/namespaces.ts";
 import type { Panel } from "../ui/panel.ts";
 import type { State } from "../model/state.ts";
 import type { Chosen } from "../topology/topology.ts";
+import { isOnCluster } from "../ui/world.ts";
 import { span } from "../model/words.ts";
 
 const KEY = "faultlab-token";
 /** The scenario to begin with. */
 const FIRST = "raft-leader-partition";
+const CLUSTER_LINK = "kubectl -n faultlab-system exec deployment/faultlab-operator -- faultlab-operator --page";
 const SECONDS = [5, 10, 20, 30, 60];
 
-/** From the link that `faultlab up` prints; it does not stay in the address, which people copy. */
+/** From the link that `faultlab up` or `make kind-up` prints; it does not stay in the address, which people copy. */
 export function token(): string {
   const given = /[#&]token=([^&]+)/.exec(location.hash)?.[1];
   if (given) {
@@ -137,7 +139,7 @@ class Form {
 
   constructor(private readonly token: string) {
     this.copy.addEventListener("click", () => void this.#copy());
-    if (!token) say(this.status, "To do something from here, open the page with the link that `faultlab up` prints.");
+    if (!token) this.status.append("To do something from here, open the page with the link that this prints:", el("code", {}, isOnCluster() ? CLUSTER_LINK : "faultlab up"));
   }
 
   seconds(): HTMLElement {

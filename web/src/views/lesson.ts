@@ -1,7 +1,7 @@
 /** The top of a verdict, in the order of the lesson's fields. */
 
 import type { Lesson, Remedy, Tile } from "../model/contract.ts";
-import { command } from "../ui/command.ts";
+import { labCommand } from "../ui/command.ts";
 import { el } from "../ui/dom.ts";
 
 /** As many as the report has. */
@@ -11,7 +11,7 @@ const TILES = 6;
 export const verdictBadge = (verdict: string, lesson?: Lesson): HTMLElement =>
   el("strong", { class: `verdict ${verdict}${lesson?.tone === "shown" ? " shown" : ""}` }, verdict);
 
-const remedy = ({ title, command: line }: Remedy): HTMLElement => el("li", {}, title, command(line));
+const remedy = ({ title, command: line }: Remedy): HTMLElement => el("li", {}, title, labCommand(line));
 
 export function drawLesson({ tone, happened, cause, remarks = [], why, remedies = [], noRemedy }: Lesson, tiles: readonly Tile[] = []): HTMLElement {
   return el("div", { class: `run-lesson is-${tone}` },

@@ -7,6 +7,7 @@ import { happened } from "../model/happened.ts";
 import type { History } from "../model/history.ts";
 import { drawLesson, verdictBadge } from "./lesson.ts";
 import { located } from "../model/namespaces.ts";
+import { findParents } from "../model/nesting.ts";
 import { currentRun } from "../model/state.ts";
 import type { State } from "../model/state.ts";
 import { moment, plain, span } from "../model/words.ts";
@@ -44,12 +45,12 @@ export class Story {
     set(this.#scroll, "aria-label", `What happened, ${called}`);
   }
 
-  update(state: State, { marks, faults }: History, atMs: number, zeroMs: number): void {
+  update(state: State, { marks, faults, systems }: History, atMs: number, zeroMs: number): void {
     const run = currentRun(state);
     this.#run.hidden = !run;
     if (run) show(this.#run, JSON.stringify([run, this.named, run.endedMs ? 0 : Math.floor(atMs / 1000)]), () => this.#describe(run, atMs, zeroMs));
     const details = this.#details.checked;
-    const recent = happened(state, marks, faults.values(), atMs, details);
+    const recent = happened(state, marks, faults.values(), atMs, details, new Set(findParents(systems.values()).keys()));
     const last = recent[0];
     this.#marks = marks;
     this.#hint.hidden = !recent.find((mark) => mark.member)?.clocks;
@@ -74,12 +75,14 @@ export class Story {
     });
     const links = Object.keys(run.files ?? {}).sort((a, b) => Number(b === "report.html") - Number(a === "report.html"))
       .map((name) => el("a", { href: `v1/runs/${encodeURIComponent(run.id)}/artifacts/${encodeURIComponent(name)}` }, name));
+    const reasons = (run.reasons ?? []).map((text) => el("p", { class: "reason" }, text));
+    const lesson = run.lesson ? [drawLesson(run.lesson, run.tiles)] : [];
     const parts = [
       el("header", {}, el("h2", {}, run.title || run.name, this.named && el("small", {}, ` in ${run.namespace}`)),
         run.verdict ? verdictBadge(run.verdict, run.lesson) : el("strong", { class: "verdict" }, plain(run.phase ?? ""))),
-      ...(run.lesson ? [drawLesson(run.lesson, run.tiles)] : []),
+      // Why a run is Inconclusive comes before all that it cannot vouch for. A Fail's lesson already says what broke.
+      ...(run.verdict === "Inconclusive" ? [...reasons, ...lesson] : [...lesson, ...reasons]),
       el("ol", { class: "phases", "aria-label": "Phases" }, ...phases),
-      ...(run.reasons ?? []).map((text) => el("p", { class: "reason" }, text)),
       ...conditions(run),
     ];
     if (run.story?.length) {

@@ -5,9 +5,11 @@ import type { Change } from "../model/contract.ts";
 import { el, set } from "../ui/dom.ts";
 import { History } from "../model/history.ts";
 import { spansNamespaces } from "../model/namespaces.ts";
+import { findParents } from "../model/nesting.ts";
 import { Player } from "../model/player.ts";
 import { currentRun, EMPTY } from "../model/state.ts";
 import type { State } from "../model/state.ts";
+import { setWorld } from "../ui/world.ts";
 import { Story } from "./story.ts";
 import { Timeline } from "../timeline/timeline.ts";
 import type { Chosen } from "../topology/topology.ts";
@@ -72,6 +74,7 @@ export class View {
 
   take(changes: readonly Change[]): void {
     for (const change of changes) this.history.take(change);
+    setWorld(this.history.latest.world);
     this.story.loadMs = changes.find((change) => change.type === "load")?.atMs;
   }
 
@@ -135,10 +138,14 @@ export class View {
         card = new SystemCard(system, this.choose);
         this.#cards.set(system.id, card);
         if (this.#called) set(card.root, "aria-label", `${system.name}, ${this.#called}`);
-        this.systems.append(card.root);
       }
       const gone = !state.systems.has(system.id);
       card.update(gone ? last.state : state, this.history.marks, gone ? last.atMs : this.player.atMs, gone);
+    }
+    const parents = findParents(systems.values());
+    for (const [id, card] of this.#cards) {
+      const place = this.#cards.get(parents.get(id) ?? "")?.nested ?? this.systems;
+      if (card.root.parentElement !== place) place.append(card.root);
     }
     this.story.named = spansNamespaces(this.history.systems.values());
     this.story.update(state, this.history, this.player.atMs, this.timeline.zeroMs());

@@ -1,7 +1,8 @@
 /** The three things that a newcomer is offered. A test holds the words to those of `faultlab.course.ways_in`. */
 
-import { command } from "../ui/command.ts";
+import { labCommand } from "../ui/command.ts";
 import { el } from "../ui/dom.ts";
+import { kubectlRun } from "../ui/world.ts";
 
 const WAYS = [
   ["see", "See one failover", "a minute", "Cut off the leader of a cluster under load, and watch another take over.", "faultlab run raft-leader-partition"],
@@ -14,6 +15,6 @@ export function waysIn(targets: Record<(typeof WAYS)[number][0], string | (() =>
   return el("ul", { class: "ways" }, ...WAYS.map(([name, title, takes, text, line]) => {
     const target = targets[name];
     const start = typeof target === "string" ? el("a", { href: target }, title) : el("button", { type: "button", class: "as-link", click: target }, title);
-    return el("li", { class: "card" }, el("h3", {}, start, " ", el("small", {}, takes)), el("p", {}, text), command(line));
+    return el("li", { class: "card" }, el("h3", {}, start, " ", el("small", {}, takes)), el("p", {}, text), labCommand(line, name === "see" ? kubectlRun("raft-leader-partition") : undefined));
   }));
 }

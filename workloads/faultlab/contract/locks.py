@@ -47,6 +47,8 @@ STALE_WRITE: Final = "StaleWrite"
 EVIDENCE: Final = "Evidence"
 HOLDERS: Final = "holders"
 """In the guard's status, beside each lock's counts: the token of each hold inside with a valid lease."""
+LEASES: Final = "leasesLeftMs"
+"""In the guard's status, beside HOLDERS: the time left on the lease of each of those holds."""
 
 
 def owner_of(hold: str) -> tuple[str, int]:

@@ -158,9 +158,10 @@ class Actions:
         kind = SYSTEMS[system.kind]
         resource = kind.resource.parse(obj)
         if kind.clients.tls(resource) is not None:
+            program = "faultlab" if self._services.settings.world == "embedded" else "kubectl"
             raise web.HTTPUnprocessableEntity(
                 text=f"{system.name} takes TLS, and the page reads and writes keys only without it: run the "
-                f"store's own client with `faultlab exec MEMBER -n {system.namespace} -- COMMAND`\n"
+                f"store's own client with `{program} exec MEMBER -n {system.namespace} -- COMMAND`\n"
             )
         endpoints = {endpoint.name: endpoint for endpoint in kind.clients.endpoints(resource)}
         endpoint = endpoints.get(order.member or "")

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from faultlab.contract.locks import HOLDERS, owner_of
+from faultlab.contract.locks import HOLDERS, LEASES, owner_of
 from faultlab.contract.observatory import Hold, Holds
 from faultlab.contract.observatory.drawing import Drawing
 from faultlab.contract.run import MemberView
@@ -12,10 +12,14 @@ DRAWING: Final = Drawing(
     picture="locks",
     layout="rows",
     help=(
-        "Only one client at a time may hold a lock. Each row is one way to build such a lock, with its "
-        "servers and the clients that want it.",
-        "A blue member holds the lock. Two members turn red when the guard sees both inside with a valid "
-        "lease: the lock has failed, and both may write.",
+        "Only one client at a time may hold a lock. Each row is one way to build such a lock. The "
+        "client named holder is the one that faults aim at, and the other clients compete with it.",
+        "A lock is a lease: it runs out unless its holder renews it. A holder that stalls past its lease may "
+        "still write, after another client has taken the lock. No lock can prevent this late write.",
+        "A fencing token is a number that grows with each holder. The storage refuses a write whose token "
+        "is lower than one that it has seen. Without a token, it has to accept the late write.",
+        "Two holders at once, each with a valid lease, is a failure of the lock itself. The guard, which "
+        "stands for the storage, reports both kinds of failure.",
     ),
 )
 
@@ -25,7 +29,7 @@ def holds(system: str, at_ms: int, views: Mapping[str, MemberView]) -> tuple[Hol
     show two holders where a lock merely changed hands, and a paused client's last answer outlives its
     lease."""
     found = [
-        Hold(lock, *owner_of(name), token)
+        Hold(lock, *owner_of(name), token, seen.get(LEASES, {}).get(name))
         for view in views.values()
         if view.reachable
         for lock, seen in getattr(view.status, "shows", {}).items()

@@ -48,8 +48,11 @@ async def shown(session: aiohttp.ClientSession) -> Page:
 
 async def test_without_runs_it_says_what_to_type(page: aiohttp.ClientSession) -> None:
     text = (await shown(page)).shown
-    assert "faultlab scenarios show raft-leader-partition | kubectl apply -f -" in text
-    assert "faultlab run" in text
+    # A cluster's user may have only a browser and kubectl.
+    without_command, _, with_command = text.partition("command is installed")
+    assert "Run a scenario" in without_command
+    assert "kubectl apply -f chaos/scenarios/raft-leader-partition.yaml -n faultlab\n" in without_command
+    assert "faultlab run" in with_command
 
 
 async def test_what_runs_is_shown_with_phase_time_leader_and_its_loads_page(tmp_path: Path) -> None:

@@ -53,6 +53,22 @@ class Tags(HTMLParser):
         assert self.open.pop() == tag
 
 
+def test_only_the_summary_tells_the_story_until_the_reader_unfolds_more(tmp_path: Path) -> None:
+    page = rendered(sample(), tmp_path)
+    folded = re.findall(r'<details class="card fold paper">(.*?)\n</details>', page, re.S)
+    assert len(folded) == 2
+    assert '<ol class="told">' in folded[0]
+    assert "<div data-replay>" in folded[1]
+
+
+@pytest.mark.parametrize(("world", "has_kubectl"), [("kubernetes", True), ("embedded", False)])
+def test_a_run_on_a_cluster_is_repeated_with_kubectl(tmp_path: Path, world: str, has_kubectl: bool) -> None:
+    run = load_run(sample().write(tmp_path))
+    verdict = msgspec.structs.replace(judge(run, faultlab_checker, time.monotonic() + 20), world=world)
+    command = f"kubectl replace --force -n {verdict.namespace} -f {verdict.scenario}.yaml"
+    assert (command in render_report(run, verdict)) == has_kubectl
+
+
 def test_report_is_one_file_that_fetches_nothing(tmp_path: Path) -> None:
     page = rendered(sample(), tmp_path)
     tags = Tags()

@@ -24,6 +24,10 @@ class LateWrite(Facts, frozen=True):
     """The hold that entered last."""
     accepted: bool
     """Whether the register that checks fencing tokens took the write."""
+    token: int | None = None
+    """The writer's fencing token; None if the lock has none, and in runs of earlier releases."""
+    highest_token: int | None = None
+    """The highest token that the guard had seen by then."""
 
 
 class GuardEvidence(Facts, frozen=True):

@@ -326,6 +326,10 @@ class Hold(Document, frozen=True):
     """The client's number within the member."""
     token: int | None = None
     """The fencing token, where the lock has any."""
+    lease_left_ms: int | None = None
+    """Live only: the time left on the lease at the `atMs` of its `Holds`."""
+    acquired_ms: int | None = None
+    """In a replay only: when the client got the lock. A history does not record the lease's renewals."""
 
 
 class Holds(Document, frozen=True, tag="holds", tag_field="type"):

@@ -7,9 +7,23 @@ from typing import Any
 import msgspec
 import pytest
 
+from faultlab.contract.facts.locks import LateWrite
 from faultlab.contract.lesson import Lesson, Remedy
 from faultlab.contract.member import MemberStatus
-from faultlab.contract.observatory import Bundle, Change, Edge, Fault, Gone, Load, LogEnds, Tick, Tile
+from faultlab.contract.observatory import (
+    Bundle,
+    Change,
+    Edge,
+    Fault,
+    Gone,
+    Hold,
+    Holds,
+    Load,
+    LogEnds,
+    Mark,
+    Tick,
+    Tile,
+)
 from faultlab.contract.run import MemberView
 from faultlab_operator.core import Key
 from faultlab_operator.replay.view_model import drawing_of, intended, places_of, system_document
@@ -55,6 +69,13 @@ def on_the_wire(value: object) -> Any:
     return json.loads(msgspec.json.encode(value))
 
 
+async def resize(chromium: Browser, width: int, height: int) -> None:
+    await chromium.send(
+        "Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False
+    )
+    await chromium.run(DRAWN)
+
+
 async def test_no_label_of_any_system_overlaps_or_is_cut_off(chromium: Browser) -> None:
     async with serving_example() as lab:
         lab.changes = [
@@ -67,16 +88,10 @@ async def test_no_label_of_any_system_overlaps_or_is_cut_off(chromium: Browser) 
         await chromium.until(f"document.querySelectorAll('.member.struck').length === {systems}")
         # Each as wide as if it were the only one.
         await chromium.run("document.querySelector('.systems').style.display = 'block'")
+        await chromium.run("document.querySelector('.pods-of-system').open = true")
         flaws = []
         for width in (1400, 390):
-            await chromium.send(
-                "Emulation.setDeviceMetricsOverride",
-                width=width,
-                height=900,
-                deviceScaleFactor=1,
-                mobile=False,
-            )
-            await chromium.run(DRAWN)
+            await resize(chromium, width, 900)
             flaws += [f"at {width} pixels: {flaw}" for flaw in await chromium.run(FLAWS)]
         assert not flaws, "\n".join(flaws)
         assert chromium.complaints == []
@@ -137,3 +152,96 @@ async def test_a_large_system_is_drawn_by_workload_with_the_pods_that_are_cut_of
         )
         assert await chromium.run("document.querySelectorAll('.topology .link').length") == 0
         assert chromium.complaints == []
+
+
+def compared_locks(at_ms: int) -> tuple[str, list[Change]]:
+    """Returns a comparison's id and changes: a Redis lock and a Raft lock with one late write each."""
+    spec = {"backends": [{"type": "redis"}, {"type": "raft"}], "lease": "2s"}
+    manifest = {"kind": "LockComparison", "metadata": {"name": "locks"}, "spec": spec}
+    views = {name: MemberView(name, True) for name in places_of(manifest)}
+    key = Key("LockComparison", "lab", "locks")
+    locks = system_document(key, at_ms, views, places_of(manifest), ready=True, drawing=drawing_of(manifest))
+    servers = {name: views[name] for name in ("locks-raft-0", "locks-raft-1", "locks-raft-2")}
+    raft = system_document(Key("RaftCluster", "lab", "locks-raft"), at_ms, servers, {}, ready=True)
+    writes = LateWrite("redis", "a", "b", True), LateWrite("raft", "a", "b", False, token=4, highest_token=9)
+    marks = [Mark(at_ms, "StaleWrite", "", of=locks.id, facts=on_the_wire(write)) for write in writes]
+    holds = Holds(at_ms, locks.id, (Hold("raft", "locks-raft-clients", 2, 9, lease_left_ms=1500),))
+    return locks.id, [raft, locks, *marks, holds]
+
+
+async def test_a_viewer_who_comes_after_the_cleanup_sees_how_the_locks_compared(chromium: Browser) -> None:
+    async with serving_example() as lab:
+        run = [change for change in lab.changes if change["type"] == "run"][-1]
+        check_ms = next(phase["beganMs"] for phase in run["phases"] if phase["name"] == "Check")
+        system_id, changes = compared_locks(check_ms)
+        lab.changes = [*on_the_wire(changes), {**run, "systems": [system_id]}]
+        lab.changes.append(on_the_wire(Gone(run["atMs"], system_id)))
+        lab.until_ms = run["atMs"]
+        await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/")
+        await chromium.until("document.querySelector('.picture-locks > .last')?.hidden === false")
+        rows = await chromium.run(
+            "[...document.querySelectorAll('.lock-board tr')].map(row =>"
+            " [...row.cells].map(cell => cell.innerText.replace('\\n', ', ')).join(' | '))"
+        )
+        assert rows == [
+            "Lock | Held by | Lease left | Fencing token | Late writes | Two holders",
+            "redis, 1 server | nobody | –, of 2.0 s | none, this lock has none"
+            " | ✗ 1 accepted, no token to check | never",
+            "raft, 3 servers | ● client 2 | 1.5 s | token 9 | ✓ 1 refused, token 4 < 9 | never",
+        ]
+        assert await chromium.run("document.querySelectorAll('.systems > .system').length") == 1
+        await resize(chromium, 390, 800)
+        assert await chromium.run(FLAWS) == []
+
+
+async def test_the_timeline_of_a_failover_fits_on_a_laptops_screen(chromium: Browser) -> None:
+    async with serving_example() as lab:
+        lab.until_ms = lab.fault["endsMs"] - 1
+        lab.changes = [change for change in lab.changes if change["atMs"] <= lab.until_ms]
+        logs = {f"demo-{index}": LogEnds(last=4480, committed=4480) for index in range(5)}
+        logs["demo-0"] = LogEnds(last=3712, committed=3700)
+        logs["demo-3"] = LogEnds(last=3712, committed=3690)
+        lab.changes.append(on_the_wire(Tick(lab.until_ms, logs={lab.fault["system"]: logs})))
+        await resize(chromium, 1280, 800)
+        await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/")
+        await chromium.until("document.querySelectorAll('.logs tbody tr').length === 3")
+        await chromium.until("document.querySelector('.axis > canvas').style.height")
+        await chromium.run(DRAWN)
+        assert (
+            await chromium.run("document.querySelector('.axis > canvas').getBoundingClientRect().bottom")
+            < 800
+        )
+        assert "After #" in await chromium.run("document.querySelector('.system .legend').innerText")
+        assert await chromium.run(FLAWS) == []
+
+
+async def test_an_inconclusive_run_begins_with_its_reason_and_the_labs_end_is_no_error(
+    chromium: Browser,
+) -> None:
+    async with serving_example() as lab:
+        run = [change for change in lab.changes if change["type"] == "run"][-1]
+        lesson = on_the_wire(Lesson("A failover", "unproven", "A new leader took over."))
+        run.update(verdict="Inconclusive", reasons=["too few operations"], lesson=lesson)
+        lab.changes[0]["world"] = "embedded"
+        lab.until_ms = lab.changes[-1]["atMs"]
+        await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/")
+        await chromium.until("!!document.querySelector('.run-lesson')")
+        assert (
+            await chromium.run("document.querySelector('.run > header + *').innerText")
+            == "too few operations"
+        )
+    await chromium.until("document.querySelector('.stream').innerText.startsWith('The run is over')")
+    assert await chromium.run("document.querySelector('.stream').className") == "stream"
+    assert not await chromium.run("document.querySelector('.run .links').checkVisibility()")
+
+
+async def test_on_a_cluster_the_page_does_not_assume_the_faultlab_command(chromium: Browser) -> None:
+    async with serving_example() as lab:
+        lab.changes = [{"type": "lab", "atMs": lab.until_ms, "world": "kubernetes"}]
+        await chromium.open(f"http://127.0.0.1:{lab.port}{PREFIX}/")
+        await chromium.until("document.querySelector('.empty').innerText.includes('kubectl')")
+        for way in await chromium.run("[...document.querySelectorAll('.ways li')].map(way => way.innerText)"):
+            assert "kubectl replace" in way or "pipx install ." in way
+        await chromium.until("!!document.querySelector('.top .tools button')")
+        await chromium.run("document.querySelector('.top .tools button').click()")
+        assert "faultlab-operator --page" in await chromium.run("document.querySelector('.panel').innerText")

@@ -195,7 +195,7 @@ def test_whoever_acquired_a_lock_holds_it_until_it_is_released(tmp_path: Path) -
         ],
     )  # fmt: skip
     found = [each for each in ticks(path, 1000, "load", "locks") if isinstance(each, Holds)]
-    assert found == [Holds(1010, "locks", (Hold("k", "pod", 1, 33),)), Holds(1300, "locks")]
+    assert found == [Holds(1010, "locks", (Hold("k", "pod", 1, 33, acquired_ms=1010),)), Holds(1300, "locks")]
 
 
 def test_members_that_tell_nothing_were_there_when_the_load_began(directory: Path) -> None:

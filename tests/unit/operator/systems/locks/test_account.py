@@ -181,9 +181,10 @@ def test_a_client_that_is_cut_off_waits_although_the_lock_is_available() -> None
 
 
 def test_the_page_shows_the_holders_that_the_guard_sees() -> None:
+    seen = {"holders": {"clients/2-9": 4}, "leasesLeftMs": {"clients/2-9": 1200}}
     statuses = (
         LocksStatus(system="locks", member="paused", backend="etcd", holding=(Holding(0, "x", 3),)),
-        LocksStatus(system="guard", member="guard", shows={"etcd": {"holders": {"clients/2-9": 4}}}),
+        LocksStatus(system="guard", member="guard", shows={"etcd": seen}),
     )
     (shown,) = holds("id", 0, {each.member: MemberView(each.member, True, each) for each in statuses})
-    assert shown.holds == (Hold("etcd", "clients", 2, 4),)
+    assert shown.holds == (Hold("etcd", "clients", 2, 4, lease_left_ms=1200),)

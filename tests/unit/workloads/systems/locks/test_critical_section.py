@@ -5,6 +5,8 @@ from random import Random
 import msgspec
 import pytest
 
+from faultlab.contract.facts import facts_of
+from faultlab.contract.facts.locks import LateWrite
 from faultlab.contract.locks import Contents, Kept, LockCounts
 from faultlab.runtime.hosted.protocol import Answer, Place, Request
 from faultlab.systems.locks.critical_section import protocol
@@ -52,6 +54,26 @@ def test_holders_one_after_the_other_are_no_violation() -> None:
         section.ask("LEAVE", "redis", f"hold-{number}")
     assert section.events == []
     assert section.counts("redis") == LockCounts(holds=3)
+
+
+def test_the_guard_reports_the_time_left_on_each_valid_lease() -> None:
+    section = Section()
+    section.enter("etcd", "expired", "1")
+    section.now += 1.5
+    section.enter("etcd", "valid", "2")
+    section.now += 0.25
+    section.guard.tick()
+    assert section.guard.shows["etcd"]["leasesLeftMs"] == {"valid": 750}
+
+
+def test_a_late_write_is_reported_with_the_tokens_that_were_compared() -> None:
+    section = Section()
+    section.enter("etcd", "old", "4")
+    section.now += 1.5
+    section.enter("etcd", "new", "9")
+    section.guard.step(Request("client 1", "demo-guard", "WRITE", (b"etcd", b"old", b"x")))
+    write = facts_of(section.guard.ready().events[0], LateWrite)
+    assert write == LateWrite("etcd", "old", "new", accepted=False, token=4, highest_token=9)
 
 
 def test_two_inside_at_once_overlap_unless_the_lease_of_one_is_over() -> None:

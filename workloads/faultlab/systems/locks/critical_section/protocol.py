@@ -21,6 +21,7 @@ from faultlab.contract.facts.locks import GuardEvidence, LateWrite, TwoHolders
 from faultlab.contract.locks import (
     EVIDENCE,
     HOLDERS,
+    LEASES,
     OVERLAP,
     OVERLAP_ENDED,
     STALE_WRITE,
@@ -103,6 +104,10 @@ class Section:
         """The holds that are inside with a valid lease, and their tokens."""
         return {name: hold.token for name, hold in self.inside.items() if hold.until_ms > now_ms}
 
+    def leases_left_ms(self, now_ms: int) -> dict[str, int]:
+        """The time left on the lease of each current holder."""
+        return {name: self.inside[name].until_ms - now_ms for name in self.holders(now_ms)}
+
     def seen(self, now_ms: int) -> LockCounts:
         """The counts as of now."""
         if self._first_ms is None or now_ms <= self._first_ms:
@@ -141,7 +146,11 @@ class Guard(ProtocolRole[Nothing]):
         """Counts change with time as well: a lock that nobody gets causes no requests."""
         now_ms = self._now_ms
         self.status_fields = {
-            lock: {**msgspec.to_builtins(section.seen(now_ms)), HOLDERS: section.holders(now_ms)}
+            lock: {
+                **msgspec.to_builtins(section.seen(now_ms)),
+                HOLDERS: section.holders(now_ms),
+                LEASES: section.leases_left_ms(now_ms),
+            }
             for lock, section in self._sections.items()
         }
         for lock, section in self._sections.items():
@@ -284,7 +293,8 @@ class Guard(ProtocolRole[Nothing]):
             if taken
             else f"refused for its old token, the value stays {was}"
         )
-        write = LateWrite(lock, name, later, accepted=taken)
+        token, highest_token = None if hold is None else hold.token, section.highest_token or None
+        write = LateWrite(lock, name, later, accepted=taken, token=token, highest_token=highest_token)
         self._report(
             STALE_WRITE,
             f"gets a write from {name} for {lock} after {later} has entered: {outcome}",
@@ -294,7 +304,7 @@ class Guard(ProtocolRole[Nothing]):
                 lease_left_ms=None if hold is None else hold.until_ms - self._now_ms,
                 before=before,
                 after=after,
-                highest_token=section.highest_token or None,
+                highest_token=highest_token,
             ),
         )
 

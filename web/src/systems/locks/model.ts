@@ -1,0 +1,152 @@
+/** The lock comparison as one row for each lock: its holders, its fencing token, and what went wrong so far. Pure. */
+
+import type { Hold, Mark, Member } from "../../model/contract.ts";
+import { strikes } from "../../model/faults.ts";
+import { edgesOf } from "../../model/ring.ts";
+import { clashes } from "../../model/state.ts";
+import { withinSystem } from "../picture.ts";
+import type { Scene } from "../picture.ts";
+
+/** `LateWrite` of workloads/faultlab/contract/facts/locks.py. */
+export interface LateWrite {
+  lock: string;
+  writer: string;
+  accepted: boolean;
+  token?: number;
+  highestToken?: number;
+}
+
+/** What the guard has reported about one lock. */
+export interface Tally {
+  accepted: number;
+  refused: number;
+  /** The latest accepted write, or else the latest refused write. */
+  lateWrite?: LateWrite;
+  overlaps: number;
+}
+
+/** By the lock's name. */
+export type Tallies = Map<string, Tally>;
+
+/** The part of a LockComparison's spec that the picture reads. */
+interface Settings {
+  backends?: { type: string; client?: string }[];
+  lease?: string;
+  workPerHold?: string;
+  holder?: { workPerHold?: string; extend?: boolean };
+}
+
+export interface Lease {
+  /** Absent if the lease was renewed at times that a replay does not know. */
+  leftMs?: number;
+  /** Whether `leftMs` was counted from the acquisition, and not measured by the guard. */
+  estimated?: boolean;
+}
+
+export interface LockRow extends Tally {
+  lock: string;
+  servers: number;
+  /** What the active faults do to the lock's pods, such as `holder paused`. */
+  faults: string[];
+  holders: { name: string; token?: number; lease?: Lease }[];
+  /** Who held the lock last. */
+  lastHolder?: string;
+  lastToken?: number;
+  hasTokens: boolean;
+  leaseMs: number;
+  /** Whether the guard sees two holders now, or did a moment ago. */
+  hasTwoHolders: boolean;
+}
+
+const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+
+/** `1m30s` as 90,000. */
+function parseDuration(text = ""): number {
+  let totalMs = 0;
+  for (const [, amount, unit = ""] of text.matchAll(/([\d.]+)(ms|s|m|h)/g)) totalMs += Number(amount) * (UNIT_MS[unit] ?? 0);
+  return totalMs;
+}
+
+export function tallyMark(tallies: Tallies, { event, facts, clash }: Mark): void {
+  const lateWrite = event === "StaleWrite" ? (facts as LateWrite | undefined) : undefined;
+  const lock = event === "Overlap" ? clash?.lock : lateWrite?.lock;
+  if (lock === undefined) return;
+  const tally = tallies.get(lock) ?? { accepted: 0, refused: 0, overlaps: 0 };
+  tallies.set(lock, tally);
+  if (!lateWrite) {
+    tally.overlaps += 1;
+    return;
+  }
+  tally[lateWrite.accepted ? "accepted" : "refused"] += 1;
+  if (lateWrite.accepted || !tally.accepted) tally.lateWrite = lateWrite;
+}
+
+/** A pod's name without those of its system and its lock: `holder`, `clients`, `server 0`. */
+export function podLabel(scene: Pick<Scene<unknown>, "system">, { name, part }: Member): string {
+  const own = withinSystem(scene.system, name);
+  const rest = part && own.startsWith(`${part}-`) ? own.slice(part.length + 1) : own;
+  return /^\d+$/.test(rest) ? `server ${rest}` : rest;
+}
+
+function describeFaults(scene: Scene<Tallies>, pods: readonly Member[]): string[] {
+  const effects = new Set<string>();
+  const names = new Set(pods.map((pod) => pod.name));
+  for (const fault of scene.faults) {
+    if (fault.makes) {
+      const struck = pods.filter((pod) => strikes(fault, pod.name, scene.atMs));
+      if (struck.length) effects.add(`${struck.map((pod) => podLabel(scene, pod)).join(", ")}: ${fault.makes}`);
+    }
+    for (const { source, target, state } of edgesOf(fault)) {
+      if (names.has(source) || names.has(target)) effects.add(state === "slow" ? "links degraded" : "links cut");
+    }
+  }
+  return [...effects];
+}
+
+/** The holds of one lock. An overlap may fall between two samples, so the guard's event supplies its holders. */
+function currentHolds({ state, system, atMs }: Scene<Tallies>, lock: string): Hold[] {
+  const sampled = state.holds.get(system.id)?.holds?.filter((hold) => hold.lock === lock) ?? [];
+  const clash = clashes(state, system.id, atMs).find((overlap) => overlap.lock === lock);
+  if (!clash) return sampled;
+  return clash.holders.map((holder) => sampled.find((hold) => hold.member === holder.member && hold.client === holder.client) ?? holder);
+}
+
+function leaseOf({ state, system, members, atMs }: Scene<Tallies>, hold: Hold, settings: Settings): Lease | undefined {
+  if (hold.leaseLeftMs !== undefined) {
+    const sinceSampleMs = Math.max(0, atMs - (state.holds.get(system.id)?.atMs ?? atMs));
+    return { leftMs: Math.max(0, hold.leaseLeftMs - sinceSampleMs) };
+  }
+  if (hold.acquiredMs === undefined) return undefined;
+  const leaseMs = parseDuration(settings.lease);
+  const isHolder = members.find((member) => member.name === hold.member)?.place === "holder";
+  const workMs = parseDuration(isHolder ? settings.holder?.workPerHold : settings.workPerHold);
+  const leftMs = hold.acquiredMs + leaseMs - atMs;
+  // A client can only work for longer than one lease by renewing it.
+  return workMs > leaseMs || leftMs < 0 ? {} : { leftMs: Math.min(leftMs, leaseMs), estimated: true };
+}
+
+/** Members that belong to no lock, such as the guard, get no row. */
+export function lockRows(scene: Scene<Tallies>): LockRow[] {
+  const { state, system, members, memory, atMs } = scene;
+  const settings: Settings = system.drawing?.settings ?? {};
+  const clientName = ({ member, client }: Hold): string =>
+    members.find(({ name }) => name === member)?.place === "holder" ? "holder" : `client ${client}`;
+  const locks = new Set(members.flatMap((member) => member.part ?? []));
+  return [...locks].map((lock) => {
+    const pods = members.filter((member) => member.part === lock);
+    const backend = settings.backends?.find(({ type, client }) => (client ?? type) === lock);
+    const last = state.lastHolds.get(system.id)?.[lock];
+    return {
+      lock, accepted: 0, refused: 0, overlaps: 0, ...memory.get(lock),
+      servers: pods.filter((pod) => pod.place === "server").length,
+      faults: describeFaults(scene, pods),
+      holders: currentHolds(scene, lock).map((hold) => ({ name: clientName(hold), token: hold.token, lease: leaseOf(scene, hold, settings) })),
+      lastHolder: last && clientName(last),
+      lastToken: last?.token,
+      // The libraries' locks give out no token, even on etcd.
+      hasTokens: last ? last.token !== undefined : !backend?.client && ["etcd", "raft"].includes(backend?.type ?? ""),
+      leaseMs: parseDuration(settings.lease),
+      hasTwoHolders: clashes(state, system.id, atMs).some((overlap) => overlap.lock === lock),
+    };
+  });
+}
