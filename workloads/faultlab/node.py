@@ -20,9 +20,10 @@ import msgspec
 from faultlab import __version__
 from faultlab.contract.addresses import ALL_ADDRESSES
 from faultlab.contract.group import GroupConfig
+from faultlab.contract.lock_reports import DashboardConfig
 from faultlab.contract.locks import LockersConfig
 from faultlab.contract.member import EXIT_DATA, RaftConfig
-from faultlab.contract.ports import ADMIN_PORT, LOCUST_PORT
+from faultlab.contract.ports import ADMIN_PORT, LOCUST_PORT, PEER_PORT
 from faultlab.contract.sharding import ShardsConfig
 from faultlab.runtime.errors import ConfigError, MemberError
 from faultlab.systems import HOSTED, package_of
@@ -115,6 +116,18 @@ def _add_lockers_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--listen", default=ALL_ADDRESSES, metavar="ADDRESS", help="default: %(default)s")
     parser.add_argument("--admin-port", type=int, default=ADMIN_PORT, help="default: %(default)s")
     parser.add_argument("--port", type=int, default=LOCUST_PORT, help="of the history; default: %(default)s")
+    parser.add_argument(
+        "--dashboard", default="", metavar="HOST:PORT", help="where a lock-dashboard takes reports"
+    )
+
+
+def _add_dashboard_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "--config", type=Path, required=True, metavar="FILE", help="a DashboardConfig as JSON"
+    )
+    parser.add_argument("--listen", default=ALL_ADDRESSES, metavar="ADDRESS", help="default: %(default)s")
+    parser.add_argument("--port", type=int, default=LOCUST_PORT, help="of the page; default: %(default)s")
+    parser.add_argument("--reports-port", type=int, default=PEER_PORT, help="default: %(default)s")
 
 
 def _add_member_arguments(parser: argparse.ArgumentParser) -> None:
@@ -170,7 +183,19 @@ def _run_lockers(arguments: argparse.Namespace) -> None:
     from faultlab.systems.locks.clients.process import Lockers
 
     log_to_stderr()
-    run(lambda: Lockers(config, arguments.listen, arguments.admin_port, arguments.port))
+    run(lambda: Lockers(config, arguments.listen, arguments.admin_port, arguments.port, arguments.dashboard))
+
+
+def _run_dashboard(arguments: argparse.Namespace) -> None:
+    config = read_config(arguments.config, DashboardConfig, "a dashboard of locks")
+    from faultlab.load.locust_import import import_locust
+
+    import_locust()
+    from faultlab.runtime.process import log_to_stderr
+    from faultlab.systems.locks.dashboard.process import Dashboard
+
+    log_to_stderr()
+    Dashboard(config).run(arguments.listen, arguments.port, arguments.reports_port)
 
 
 def _run_shards(arguments: argparse.Namespace) -> None:
@@ -263,6 +288,12 @@ PROGRAMS: Final = {
         description="Clients that take a lock, write to what it protects and give it back, over and over.",
         add_arguments=_add_lockers_arguments,
         run=_run_lockers,
+    ),
+    "lock-dashboard": Program(
+        summary="Locust's dashboard for the clients of a LockComparison",
+        description="Serves Locust's page with the calls that the clients of all locks report.",
+        add_arguments=_add_dashboard_arguments,
+        run=_run_dashboard,
     ),
 }
 

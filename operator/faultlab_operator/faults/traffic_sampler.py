@@ -35,9 +35,18 @@ def pod_of(obj: Object, group: str, *, is_polled: bool = False) -> tuple[Object,
 
 
 class TrafficSampler:
-    """Samples from `start` until `close`. `pods` returns the pods as they are now, through `pod_of`."""
+    """Samples from `start` until `close`. `pods` returns the pods as they are now, through `pod_of`.
 
-    def __init__(self, agents: Agents | None, pods: Callable[[], Iterable[tuple[Object, Pod]]]) -> None:
+    `observers` returns pods that only watch. Traffic with them is no work, like that with the operator.
+    """
+
+    def __init__(
+        self,
+        agents: Agents | None,
+        pods: Callable[[], Iterable[tuple[Object, Pod]]],
+        observers: Callable[[], Iterable[Object]] = tuple,
+    ) -> None:
+        self._observers = observers
         self.traces = Traces()
         self._agents = agents
         self._pods = pods
@@ -89,7 +98,8 @@ class TrafficSampler:
         except AgentError as error:
             log.debug("no traffic readings: %s", error)
             return {}
-        return {name: _with_operator_as_node(reading, own) for name, reading in answer.pods.items()}
+        watching = {own, *(address for pod in self._observers() for address in addresses_of(pod))}
+        return {name: _with_observers_as_node(reading, watching) for name, reading in answer.pods.items()}
 
 
 def _own_address(towards: str) -> str:
@@ -101,6 +111,6 @@ def _own_address(towards: str) -> str:
     return NODE
 
 
-def _with_operator_as_node(reading: MeterReading, own: str) -> MeterReading:
-    flows = tuple(replace(flow, peer=NODE) if flow.peer == own else flow for flow in reading.flows)
+def _with_observers_as_node(reading: MeterReading, addresses: set[str]) -> MeterReading:
+    flows = tuple(replace(flow, peer=NODE) if flow.peer in addresses else flow for flow in reading.flows)
     return replace(reading, flows=flows)

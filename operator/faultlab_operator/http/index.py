@@ -15,11 +15,12 @@ from faultlab_operator.common.formatting import counted
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.http.live import LiveViews
 from faultlab_operator.http.shell import html_page
+from faultlab_operator.loads.dashboards import find_dashboards
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.loads.reconciler import page_url
 from faultlab_operator.runs.record import REPORT_FILE
 from faultlab_operator.runs.store import RunStore
-from faultlab_operator.scenario.manifests import load_name
+from faultlab_operator.scenario.manifests import load_name, systems_of
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.retention import under_way
 from faultlab_operator.services import Services
@@ -103,9 +104,13 @@ class Index:
 
     def _locust(self, scenario: Scenario) -> str:
         namespace, name = scenario.metadata.namespace, load_name(scenario)
-        if self._services.loads.status(namespace, name) is None:
-            return ""
-        return page_url(self._services.settings.locust_url, namespace, load_pod_name(name)) or ""
+        loads = [(name, load_pod_name(name))]
+        dashboards = find_dashboards(self._services.cache, systems_of(scenario))
+        loads += [(dashboard.hub_name, dashboard.pod_name) for dashboard in dashboards]
+        for hub_name, pod in loads:
+            if self._services.loads.status(namespace, hub_name) is not None:
+                return page_url(self._services.settings.locust_url, namespace, pod) or ""
+        return ""
 
 
 def _finished(run: RunSummary, now: datetime) -> Finished:

@@ -6,7 +6,7 @@ to the load, and the page has one source. Each load gets only its own system's e
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Iterable, Mapping
+from collections.abc import AsyncIterator, Iterable
 from typing import Final
 
 import msgspec
@@ -18,6 +18,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.keys import key_of
 from faultlab_operator.errors import MemberUnreachable
 from faultlab_operator.http.observatory.journal import Journal
+from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.replay.view_model import id_of
 from faultlab_operator.services import Services
 
@@ -37,7 +38,7 @@ class LoadNews:
         self._services = services
         self._journal = journal
         self._next: dict[str, int] = {}
-        """The first journal entry not yet sent, by the LoadTest's uid."""
+        """The first journal entry not yet sent, by the load's id in `_list_loads`."""
         self._not_before: dict[str, float] = {}
 
     async def lifetime(self, _app: web.Application) -> AsyncIterator[None]:
@@ -58,27 +59,44 @@ class LoadNews:
     async def publish(self) -> None:
         """Sends pending changes to every reachable load."""
         services = self._services
-        loads = {str(obj["metadata"].get("uid")): obj for obj in services.cache.list("LoadTest")}
+        loads = self._list_loads()
         for gone in (self._next.keys() | self._not_before.keys()) - loads.keys():
             self._next.pop(gone, None)
             self._not_before.pop(gone, None)
         now = services.clock.monotonic()
         await asyncio.gather(
             *(
-                self._send(uid, key_of(obj), obj["spec"]["system"])
-                for uid, obj in loads.items()
-                if services.loads.reachable(*key_of(obj)[1:]) and self._not_before.get(uid, 0.0) <= now
+                self._send(uid, name, system)
+                for uid, (name, system) in loads.items()
+                if services.loads.reachable(system.namespace, name) and self._not_before.get(uid, 0.0) <= now
             )
         )
 
-    async def _send(self, uid: str, load: Key, system: Mapping[str, str]) -> None:
-        of = id_of(Key(system["kind"], load.namespace, system["name"]))
+    def _list_loads(self) -> dict[str, tuple[str, Key]]:
+        """Returns each load's name at the hub and its system, by an id that no later load has."""
+        cache, loads = self._services.cache, {}
+        for obj in cache.list("LoadTest"):
+            key, system = key_of(obj), obj["spec"]["system"]
+            loads[str(obj["metadata"].get("uid"))] = (
+                key.name,
+                Key(system["kind"], key.namespace, system["name"]),
+            )
+        for dashboard in list_dashboards(cache):
+            status = self._services.loads.status(dashboard.system.namespace, dashboard.hub_name)
+            if status is not None:
+                # A dashboard that has restarted needs a full snapshot again.
+                uid = f"{dashboard.pod['metadata'].get('uid')}/{status.started_at_monotonic_ns}"
+                loads[uid] = dashboard.hub_name, dashboard.system
+        return loads
+
+    async def _send(self, uid: str, name: str, system: Key) -> None:
+        of = id_of(system)
         changes, following = self._news(self._next.get(uid))
         wanted = [about for change in changes if (about := concerning(of, change)) is not None]
         page = next((change.page for change in wanted if isinstance(change, Lab)), "")
         try:
             if wanted:
-                await self._services.loads.inform(load.namespace, load.name, LabNews(tuple(wanted), page))
+                await self._services.loads.inform(system.namespace, name, LabNews(tuple(wanted), page))
         except MemberUnreachable as error:
             log.debug("%s", error)
             self._next.pop(uid, None)

@@ -1,8 +1,8 @@
 """Locust's own pages, by way of the operator: `/NAMESPACE/POD/...` goes to that load pod's port.
 
-Only pods that the operator knows as load pods of a LoadTest are reached, at the address that their status
-gives. `/` leads to the only load that runs, or lists those that do. Locust's page asks by relative
-addresses, so it works under any prefix; redirects are made relative for the same reason.
+Only pods that the operator knows as a LoadTest's pod or a system's dashboard are reached, at the address that
+their status gives. `/` leads to the only load that runs, or lists those that do. Locust's page asks by
+relative addresses, so it works under any prefix; redirects are made relative for the same reason.
 """
 
 import asyncio
@@ -20,6 +20,7 @@ from faultlab.contract.ports import LOCUST_PORT
 from faultlab_operator.children.ownership import controller_uid, is_terminating
 from faultlab_operator.http.guard import own_page_only
 from faultlab_operator.http.shell import html_page
+from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.loads.pod import COMPONENT
 from faultlab_operator.services import Services
 
@@ -111,7 +112,8 @@ class LocustProxy:
         cache = self._services.cache
         uids = {load["metadata"].get("uid") for load in cache.list("LoadTest")}
         pods = cache.list("Pod", labels={COMPONENT_LABEL: COMPONENT})
-        return [pod for pod in pods if controller_uid(pod) in uids]
+        dashboards = [dashboard.pod for dashboard in list_dashboards(cache)]
+        return [*(pod for pod in pods if controller_uid(pod) in uids), *dashboards]
 
     def _pod(self, request: web.Request) -> Mapping[str, Any]:
         """Raises HTTPNotFound for everything that is not a load pod; an escaped name is none."""
@@ -121,7 +123,7 @@ class LocustProxy:
                 return pod
         raise web.HTTPNotFound(
             text=f"there is no load pod {name[:100]!r} in namespace {namespace[:100]!r} (any more): "
-            "a load's pod goes with its LoadTest\n"
+            "a load's pod goes with its LoadTest or LockComparison\n"
         )
 
 

@@ -32,6 +32,11 @@ PAGE_TIMEOUT_S: Final = 5.0
 _decode = msgspec.json.Decoder(LoadStatus).decode
 
 
+def hub_name_of(pod: str) -> str:
+    """Returns the hub's name for a pod that belongs to no LoadTest; it cannot collide with a LoadTest's."""
+    return f"Pod/{pod}"
+
+
 class _Load:
     """One load pod polled until closed."""
 

@@ -203,6 +203,9 @@ class Clients(NamedTuple):
     """Returns the members of which a load reaches only one, unknown which, given the raw resource."""
     load_profile: Callable[[Mapping[str, Any]], LoadProfile] = lambda _: DEFAULT_PROFILE
     """Returns the load profile, given the raw spec."""
+    dashboard: Callable[[str], str] | None = None
+    """Returns the name of the StatefulSet whose one pod serves Locust's page for the members in `histories`,
+    given the system's name. The system's reconciler has the LoadsHub follow that pod."""
 
 
 class Checks(NamedTuple):

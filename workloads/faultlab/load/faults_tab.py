@@ -5,17 +5,19 @@ script of ours (`web/src/locust-tab.ts`) puts our page into it.
 """
 
 import secrets
+from collections.abc import Sequence
 from importlib import resources
-from typing import Any, Final
+from typing import Final, Protocol
 
 import gevent
 import msgspec
 from flask import Flask, Response, request
 from locust.web import WebUI
 
-from faultlab.contract.load_timeline import LOAD_ID, MOST_NEWS_BYTES, LabNews
+from faultlab.contract.load import LoadChange, LoadPhase
+from faultlab.contract.load_timeline import LOAD_ID, MOST_NEWS_BYTES, ErrorCount, LabNews
 from faultlab.contract.observatory import TICK_MS, Load
-from faultlab.load.coordinator import Coordinator
+from faultlab.load.stats.ticks import Tick
 from faultlab.load.stats.timeline import Timeline
 
 TAB: Final = {"title": "Faults", "key": "faults"}
@@ -23,10 +25,36 @@ SCRIPT: Final = b'<script type="module" src="./faultlab/page/tab.js"></script>'
 _TYPES: Final = {"js": "text/javascript", "css": "text/css"}
 
 
+class ShownLoad(Protocol):
+    """What the tab reads from a load; `Coordinator` explains each member."""
+
+    @property
+    def phase(self) -> LoadPhase: ...
+
+    @property
+    def users(self) -> int: ...
+
+    @property
+    def rate(self) -> float | None: ...
+
+    @property
+    def changes(self) -> Sequence[LoadChange]: ...
+
+    @property
+    def now_ms(self) -> int: ...
+
+    @property
+    def start_ms(self) -> int: ...
+
+    def ticks(self) -> list[Tick]: ...
+
+    def errors(self) -> list[ErrorCount]: ...
+
+
 class FaultsTab:
     """Adds the tab and its routes to Locust's page."""
 
-    def __init__(self, coordinator: Coordinator[Any], web_ui: WebUI) -> None:
+    def __init__(self, coordinator: ShownLoad, web_ui: WebUI) -> None:
         self._coordinator = coordinator
         self._timeline = Timeline(secrets.token_hex(4))
         web_ui.template_args["extended_tabs"] = [*web_ui.template_args.get("extended_tabs", ()), TAB]

@@ -5,10 +5,6 @@ import os
 import socket
 import sys
 import time
-import warnings
-from collections.abc import Iterator
-from contextlib import contextmanager
-from importlib import metadata
 from pathlib import Path
 
 import msgspec
@@ -17,8 +13,8 @@ from faultlab.contract.addresses import ALL_ADDRESSES, bare_host
 from faultlab.contract.load import MOST_NEW_KEYS, SERVICE_PROTOCOLS, Keys, LoadConfig
 from faultlab.contract.own_client import SPEAKS
 from faultlab.contract.ports import LOCUST_PORT
-from faultlab.fast_imports import without_collections
 from faultlab.load import dialects, plan
+from faultlab.load.locust_import import import_locust
 from faultlab.load.login import read_login
 from faultlab.load.own_client import preparation as own_client
 from faultlab.load.service import settings
@@ -64,25 +60,10 @@ def _become_locust(config: LoadConfig, options: argparse.Namespace) -> None:
         own_client.prepare(config.own_client, Path(config.data_dir))
     os.environ["FAULTLAB_LOAD_START_NS"] = str(time.monotonic_ns())
     sys.argv = ["locust", *_locust_arguments(config, options)]
-    # Locust's warnings about its own imports would precede the reason why a Locust file cannot start.
-    show, warnings.showwarning = warnings.showwarning, lambda *_, **__: None
-    with without_collections(), _entry_points_read_once():
-        from locust.main import main as locust_main  # patches everything: not before the decision is made
+    import_locust("locust.main")  # patches everything: not before the decision is made
+    from locust.main import main as locust_main
 
-    warnings.showwarning = show
     locust_main()
-
-
-@contextmanager
-def _entry_points_read_once() -> Iterator[None]:
-    """gevent looks for plugins before and after each module that it patches, and each time Python would read
-    the metadata of all installed packages again."""
-    read = metadata.entry_points
-    metadata.entry_points = read().select
-    try:
-        yield
-    finally:
-        metadata.entry_points = read
 
 
 def _parser() -> argparse.ArgumentParser:

@@ -32,6 +32,7 @@ from faultlab_operator.faults.state import (
     is_wanted,
 )
 from faultlab_operator.http.observatory import all_members
+from faultlab_operator.loads.dashboards import find_dashboard
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.loads.reconciler import page_url
 from faultlab_operator.replay.view_model import (
@@ -163,9 +164,14 @@ class LabSnapshots:
             page = page_url(self._services.settings.locust_url, key.namespace, pod)
             yield _load(id_of(key), system, (pod,), statuses.get(id_of(key)), page)
         for key, pods in self._writers():
-            status = statuses.get(_clients(key))
+            status, clients_page = statuses.get(_clients(key)), None
+            dashboard = find_dashboard(self._services.cache, key)
+            if dashboard and (reported := self._services.loads.status(key.namespace, dashboard.hub_name)):
+                # Outside a run, only the dashboard is followed.
+                status = status or reported
+                clients_page = page_url(self._services.settings.locust_url, key.namespace, dashboard.pod_name)
             if status is not None:
-                yield _load(_clients(key), id_of(key), pods, status, None)
+                yield _load(_clients(key), id_of(key), pods, status, clients_page)
 
     def _faults(self) -> Iterator[Fault]:
         now = self._services.clock.now()

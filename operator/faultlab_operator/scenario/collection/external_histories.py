@@ -9,6 +9,7 @@ from faultlab.contract.load import LoadStatus
 from faultlab.history.events import HistoryError
 from faultlab_operator.errors import MemberUnreachable, StorageError
 from faultlab_operator.members import LoadsHub
+from faultlab_operator.members.loads import hub_name_of
 from faultlab_operator.scenario.collection.history_merge import as_one, merge, placed
 from faultlab_operator.scenario.world import LoadSeen
 from faultlab_operator.services import Services
@@ -18,7 +19,7 @@ _ENDED: Final = ("Succeeded", "Failed")
 
 def seen_by(hub: LoadsHub, namespace: str, pods: tuple[str, ...]) -> dict[str, LoadStatus | None]:
     """Returns each writer's latest status."""
-    return {pod: hub.status(namespace, _name(pod)) for pod in pods}
+    return {pod: hub.status(namespace, hub_name_of(pod)) for pod in pods}
 
 
 class Writers:
@@ -38,10 +39,10 @@ class Writers:
             if status.get("phase") in _ENDED:
                 self._ended.add(pod)
             elif status.get("podIP"):
-                hub.follow(self._namespace, _name(pod), status["podIP"], notify=False)
+                hub.follow(self._namespace, hub_name_of(pod), status["podIP"], notify=False)
                 if pod not in self._hurry:
                     self._hurry[pod] = contextlib.ExitStack()
-                    self._hurry[pod].enter_context(hub.hurried(self._namespace, _name(pod)))
+                    self._hurry[pod].enter_context(hub.hurried(self._namespace, hub_name_of(pod)))
         known = as_one(seen_by(hub, self._namespace, pods))
         failed = f"{', '.join(sorted(self._ended))} ended, and the history with it" if self._ended else ""
         return LoadSeen(exists=True, status=known, failed=failed)
@@ -49,7 +50,7 @@ class Writers:
     async def finish(self) -> None:
         """Has all of them come to an end. Raises MemberUnreachable."""
         hub = self._services.loads
-        await asyncio.gather(*(hub.finish(self._namespace, _name(pod)) for pod in self._there))
+        await asyncio.gather(*(hub.finish(self._namespace, hub_name_of(pod)) for pod in self._there))
 
     @property
     def _there(self) -> list[str]:
@@ -64,7 +65,7 @@ class Writers:
         parts = {pod: path.with_name(f"{path.name}.{pod}") for pod in self._there}
         try:
             for pod, part in parts.items():
-                name = _name(pod)
+                name = hub_name_of(pod)
                 await hub.fetch_history(self._namespace, name, part, longest=each, timeout_s=timeout_s)
             statuses = seen_by(hub, self._namespace, tuple(parts))
             place = placed({pod: status for pod, status in statuses.items() if status is not None})
@@ -81,9 +82,4 @@ class Writers:
     def close(self) -> None:
         for pod, hurry in self._hurry.items():
             hurry.close()
-            self._services.loads.forget(self._namespace, _name(pod))
-
-
-def _name(pod: str) -> str:
-    """Returns the writer's name at the hub, which cannot collide with a LoadTest's."""
-    return f"Pod/{pod}"
+            self._services.loads.forget(self._namespace, hub_name_of(pod))

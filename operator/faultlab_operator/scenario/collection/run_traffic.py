@@ -11,6 +11,7 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.traffic_sampler import TrafficSampler, pod_of
+from faultlab_operator.loads.dashboards import find_dashboards
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.metering.survey import Survey
 from faultlab_operator.metering.traces import Pod
@@ -43,7 +44,7 @@ class RunTraffic:
         self._groups = {load_pod_name(load_name(scenario)): ""}
         """By the name of each pod that has been part of the run: one that terminates may still serve."""
         self._of_stores: set[str] = set()
-        self._sampler = TrafficSampler(agents, self._grouped_pods)
+        self._sampler = TrafficSampler(agents, self._grouped_pods, self._dashboard_pods)
         self._ranked: list[Key] = []
         self._started_s: float | None = None
         self._waits_since_s: float | None = None
@@ -128,6 +129,9 @@ class RunTraffic:
                 else:
                     self._groups[name] = key.name
                     self._of_stores.add(name)
+
+    def _dashboard_pods(self) -> list[Object]:
+        return [dashboard.pod for dashboard in find_dashboards(self._services.cache, self._systems)]
 
     def _grouped_pods(self) -> Iterator[tuple[Object, Pod]]:
         self._note_members()

@@ -30,6 +30,7 @@ from faultlab_operator.systems.locks.members import (
     HOLDER,
     IMAGES,
     SERVER,
+    dashboard_name,
     locker_names,
     places,
 )
@@ -120,7 +121,7 @@ SYSTEM: Final = System(
         },
         programs=_programs,
     ),
-    clients=Clients(endpoints=lambda _: (), histories=_histories),
+    clients=Clients(endpoints=lambda _: (), histories=_histories, dashboard=dashboard_name),
     checks=Checks(CHECKS, part=backend_of),
     display=Display(
         account=account,

@@ -1,10 +1,11 @@
-"""LockComparison -> Service, servers, guard, and then the clients' pods. Pure."""
+"""LockComparison -> Service, servers, guard, dashboard, and then the clients' pods. Pure."""
 
 from typing import Any, Final
 
 from faultlab.contract.group import GroupConfig, GroupMember
+from faultlab.contract.lock_reports import DashboardConfig
 from faultlab.contract.locks import LockersConfig
-from faultlab.contract.ports import ADMIN_PORT, CLIENT_PORT, LOCUST_PORT
+from faultlab.contract.ports import ADMIN_PORT, CLIENT_PORT, LOCUST_PORT, PEER_PORT
 from faultlab_operator.children.common import (
     CONTAINER_SECURITY,
     POD_SECURITY,
@@ -21,10 +22,13 @@ from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.resources.containers import Resources
 from faultlab_operator.systems.locks.members import (
     CLIENTS,
+    DASHBOARD,
     GUARD,
     HOLDER,
     IMAGES,
     PORTS,
+    dashboard_name,
+    dashboard_pod_name,
     guard_name,
     host,
     locker_names,
@@ -57,6 +61,7 @@ def server_children(
         service,
         *_guard(comparison, image, pulls),
         *(_servers(comparison, each) for each in comparison.spec.backends),
+        *_dashboard(comparison, image, pulls),
     ]
 
 
@@ -66,6 +71,7 @@ def client_children(
     """A ConfigMap and a bare pod for the clients of each backend, and for its holder: one that died would
     come back without its history."""
     made = []
+    dashboard = f"{host(comparison, dashboard_pod_name(comparison.metadata.name))}:{PEER_PORT}"
     for backend in comparison.spec.backends:
         for role, pod in locker_names(comparison.metadata.name, backend).items():
             labels = labels_of(comparison, role)
@@ -77,7 +83,7 @@ def client_children(
                     "apiVersion": "v1",
                     "kind": "Pod",
                     "metadata": child_metadata(pod, kind, metadata, labels),
-                    "spec": _locker_pod(image, pulls, f"{pod}-config", config.clients),
+                    "spec": _locker_pod(image, pulls, f"{pod}-config", config.clients, dashboard),
                 },
             ]
     return made
@@ -118,6 +124,49 @@ def _guard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[
     return [
         config_map(f"{name}-config", kind, metadata, labels, config),
         _stateful_set(comparison, GUARD, 1, spec),
+    ]
+
+
+def _dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
+    """Builds the children of Locust's dashboard. It has no part in the history, so it may restart."""
+    metadata, labels = comparison.metadata, labels_of(comparison, DASHBOARD)
+    backends = {
+        pod: backend.name
+        for backend in comparison.spec.backends
+        for pod in locker_names(metadata.name, backend).values()
+    }
+    config_name = f"{dashboard_name(metadata.name)}-config"
+    container = {
+        "name": DASHBOARD,
+        "image": image,
+        "imagePullPolicy": pulls.of(image),
+        "command": ["faultlab-node", "lock-dashboard", "--config", "/config/config.json"],
+        "ports": [
+            {"name": "web", "containerPort": LOCUST_PORT, "protocol": "TCP"},
+            # The pod gets its DNS name only if it has one of the Service's named ports.
+            {"name": "peer", "containerPort": PEER_PORT, "protocol": "TCP"},
+        ],
+        "resources": {"requests": {"cpu": "50m", "memory": "96Mi"}, "limits": {"memory": "512Mi"}},
+        "securityContext": CONTAINER_SECURITY,
+        "readinessProbe": http_probe("/faultlab/status", "web", period_s=1, failures=3, timeout_s=2),
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+        "volumeMounts": [
+            {"name": "config", "mountPath": "/config", "readOnly": True},
+            {"name": "tmp", "mountPath": "/tmp"},
+        ],
+    }
+    pod = {
+        "terminationGracePeriodSeconds": 2,
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        "securityContext": POD_SECURITY,
+        "containers": [container],
+        "volumes": [{"name": "config", "configMap": {"name": config_name}}, {"name": "tmp", "emptyDir": {}}],
+    }
+    config = DashboardConfig(metadata.name, metadata.namespace, backends)
+    return [
+        config_map(config_name, comparison.kind_name, metadata, labels, config),
+        _stateful_set(comparison, DASHBOARD, 1, pod),
     ]
 
 
@@ -206,7 +255,7 @@ def _stateful_set(comparison: LockComparison, component: str, replicas: int, pod
     }
 
 
-def _locker_pod(image: str, pulls: PullPolicies, config: str, clients: int) -> Object:
+def _locker_pod(image: str, pulls: PullPolicies, config: str, clients: int, dashboard: str) -> Object:
     return {
         "restartPolicy": "Never",
         "terminationGracePeriodSeconds": 5,
@@ -219,6 +268,7 @@ def _locker_pod(image: str, pulls: PullPolicies, config: str, clients: int) -> O
                 "image": image,
                 "imagePullPolicy": pulls.of(image),
                 "command": ["faultlab-node", "lockers", "--config", "/config/config.json"],
+                "args": ["--dashboard", dashboard],
                 "ports": [
                     {"name": "admin", "containerPort": ADMIN_PORT, "protocol": "TCP"},
                     {"name": "web", "containerPort": LOCUST_PORT, "protocol": "TCP"},

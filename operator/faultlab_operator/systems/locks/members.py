@@ -1,7 +1,7 @@
 """The names and addresses of a comparison's members. Pure.
 
-All pods are members, so that faults can name them: the servers of each backend, its clients, the client that
-is to suffer, and the guard of what the locks protect.
+Faults can name every member: the servers of each backend, its clients, the client that is to suffer, and the
+guard of what the locks protect. The only other pod is Locust's dashboard, which is outside the experiment.
 """
 
 from typing import Final
@@ -14,6 +14,7 @@ GUARD: Final = "guard"
 SERVER: Final = "server"
 CLIENTS: Final = "clients"
 HOLDER: Final = "holder"
+DASHBOARD: Final = "locust"
 _REDIS_IMAGE: Final = "redis:7.2.11-bookworm"
 IMAGES: Final = {"redis": _REDIS_IMAGE, "redlock": _REDIS_IMAGE, "etcd": "quay.io/coreos/etcd:v3.6.17"}
 PORTS: Final = {"redis": 6379, "redlock": 6379, "etcd": 2379, "raft": CLIENT_PORT}
@@ -32,6 +33,15 @@ def guard_name(name: str) -> str:
     return f"{name}-{GUARD}-0"
 
 
+def dashboard_name(name: str) -> str:
+    """Returns the name of the dashboard's StatefulSet."""
+    return f"{name}-{DASHBOARD}"
+
+
+def dashboard_pod_name(name: str) -> str:
+    return f"{dashboard_name(name)}-0"
+
+
 def places(name: str, backends: list[Backend]) -> dict[str, Place]:
     """Returns all members in display order."""
     servers = {pod: Place(SERVER, each.name) for each in backends for pod in server_names(name, each)}
@@ -42,7 +52,7 @@ def places(name: str, backends: list[Backend]) -> dict[str, Place]:
 
 
 def host(comparison: LockComparison, pod: str) -> str:
-    """Under which pods of the cluster reach a server or the guard."""
+    """Under which pods of the cluster reach a server, the guard or the dashboard."""
     metadata = comparison.metadata
     service = f"{metadata.name}-raft" if pod.startswith(f"{metadata.name}-raft-") else metadata.name
     return f"{pod}.{service}.{metadata.namespace}.svc"

@@ -13,11 +13,13 @@ from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.errors import BadSpec, Refused
 from faultlab_operator.kube.conditions import condition_is
+from faultlab_operator.members.loads import hub_name_of
 from faultlab_operator.services import Services
 from faultlab_operator.systems.locks.children import client_children, server_children
 from faultlab_operator.systems.locks.events import LockEventPublisher
 from faultlab_operator.systems.locks.members import (
     GUARD,
+    dashboard_pod_name,
     guard_name,
     locker_names,
     places,
@@ -49,6 +51,7 @@ class LockComparisonReconciler:
         obj = services.cache.get(*key)
         if obj is None or is_terminating(obj):
             services.members.forget(key)
+            services.loads.forget(key.namespace, hub_name_of(dashboard_pod_name(key.name)))
             self._events.forget(key)
             return None
         try:
@@ -59,6 +62,7 @@ class LockComparisonReconciler:
         pods = {name: services.cache.get("Pod", key.namespace, name) for name in names}
         waiting = await self._converge(key, comparison, pods)
         self._follow(key, comparison, pods)
+        self._follow_dashboard(key)
         ready = {name: pod is not None and _is_ready(pod) for name, pod in pods.items()}
         views = services.members.statuses(key)
         status = comparison_status(comparison, ready, views, waiting, services.clock.now())
@@ -107,6 +111,15 @@ class LockComparisonReconciler:
         own += [pod for each in comparison.spec.backends for pod in locker_names(key.name, each).values()]
         found = [pod for name in own if (pod := pods[name]) is not None]
         follow_pods(self._services, key, own, found, LocksStatus)
+
+    def _follow_dashboard(self, key: Key) -> None:
+        """Has Locust's dashboard followed. Neither the clients nor the condition Ready wait for it."""
+        name, hub = dashboard_pod_name(key.name), self._services.loads
+        pod = self._services.cache.get("Pod", key.namespace, name) or {}
+        if address := (pod.get("status") or {}).get("podIP"):
+            hub.follow(key.namespace, hub_name_of(name), address, notify=False)
+        else:
+            hub.forget(key.namespace, hub_name_of(name))
 
 
 def _is_ready(pod: Object) -> bool:

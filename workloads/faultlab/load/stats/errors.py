@@ -31,14 +31,15 @@ class Errors:
     def __init__(self) -> None:
         self._totals: dict[tuple[EventType, str], ErrorTotal] = {}
 
-    def add(self, outcome: EventType, error: str, now_ns: int) -> None:
-        """Counts an error, ignoring variable parts such as ports and terms."""
+    def add(self, outcome: EventType, error: str, now_ns: int) -> str:
+        """Counts an error, ignoring variable parts such as ports and terms; returns it as it was counted."""
         key = outcome, _VARYING.sub("…", error)[:_LONGEST]
         if key not in self._totals and len(self._totals) >= MOST_ERRORS:
             key = outcome, OTHERS
         total = self._totals.setdefault(key, ErrorTotal(*key))
         total.count += 1
         total.last_ns = now_ns
+        return total.error
 
     def totals(self) -> list[ErrorTotal]:
         return list(self._totals.values())

@@ -9,10 +9,11 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
+from faultlab.contract.lock_reports import CallName, CallOutcome
 from faultlab.contract.locks import CONTENTS, LOST, WAIT, LockersConfig, Verdicts
 from faultlab.locks import Busy, Hold, Locker, LockError, Lost
 from faultlab.locks.lease_renewal import KeptHold
@@ -32,6 +33,7 @@ NOTICE: Final = 0.05
 """The share of the lease that is left when a client is notified of a failed renewal, so it can leave."""
 PAUSE_S: Final = 0.05
 """The pause after an unanswered attempt."""
+STALE_TOKEN: Final = "refused: a later holder has a higher fencing token"
 
 
 class Client:
@@ -49,6 +51,10 @@ class Client:
         self.number = number
         self.hold: Hold | None = None
         """The current hold."""
+        self.on_call: Callable[[CallName, float, CallOutcome, str], None] = lambda *_: None
+        """Gets each call's name, duration in seconds, outcome and error. Unlike the history, which ends a
+        hold with its lease, it gets the time that the call really took."""
+        self._locker: Locker | None = None
         self._config = config
         self._lease_s = config.lease_ms / 1000
         # A timeout loses the queue position, so wait twice as long as a round of all clients takes.
@@ -63,23 +69,39 @@ class Client:
         self._stopping = stopping
         self._holds = 0
 
-    def run(self) -> None:
-        """Runs until stopped, then releases any lock that it holds."""
+    @property
+    def backend(self) -> str:
+        return self._config.backend
+
+    @property
+    def is_stopping(self) -> bool:
+        return self._stopping.is_set()
+
+    def open(self) -> None:
+        """Waits until the client is due, and connects."""
         self._stopping.wait(self._config.after_ms / 1000)
-        with self._make() as locker:
-            if self._turns.steps:
-                self._warm_up(locker)
-            while not self._stopping.is_set():
-                crowd, left_s = self._turns.at(time.time(), self.number)
-                if self._turns.steps and self.number >= crowd:
-                    self._stopping.wait(left_s)
-                    continue
-                hold = self._acquire(locker, crowd or None, min(self._wait_s, left_s))
-                if hold is not None:
-                    self._work(locker, hold)
-                    self._stopping.wait(self._config.rest_ms / 1000)
-                elif self._turns.steps:  # a step is probably ending, so do not retry at once
-                    self._stopping.wait(PAUSE_S)
+        self._locker = self._make()
+        if self._turns.steps:
+            self._warm_up(self._locker)
+
+    def contend(self) -> None:
+        """Makes one attempt to hold the lock and rests, or waits for the client's turn."""
+        assert self._locker is not None, "the client is open"
+        crowd, left_s = self._turns.at(time.time(), self.number)
+        if self._turns.steps and self.number >= crowd:
+            self._stopping.wait(left_s)
+            return
+        hold = self._acquire(self._locker, crowd or None, min(self._wait_s, left_s))
+        if hold is not None:
+            self._work(self._locker, hold)
+            self._stopping.wait(self._config.rest_ms / 1000)
+        elif self._turns.steps:  # a step is probably ending, so do not retry at once
+            self._stopping.wait(PAUSE_S)
+
+    def close(self) -> None:
+        """Closes the connections. The last client of the process first reads what the lock protects."""
+        if self._locker is not None:
+            self._locker.close()
         if self._recorder.ends() == self._config.clients:
             self._read()
         self._guard.close()
@@ -103,19 +125,26 @@ class Client:
     def _acquire(self, locker: Locker, crowd: int | None, wait_s: float) -> Hold | None:
         """Makes one attempt. `crowd` is the current number of contenders, if that varies."""
         attempt = self._recorder.begin(self.number, "acquire", crowd)
+        began = time.monotonic()
         try:
             hold = self._await(locker, wait_s)
         except Busy as error:
             attempt.end("fail", error=str(error))
+            self._report("acquire", began, "fail", str(error))
             return None
         except LockError as error:
             attempt.end("info", error=str(error))
+            self._report("acquire", began, "info", str(error))
             self._stopping.wait(PAUSE_S)
             return None
         self._holds += 1
         # A delayed reply may arrive after the lease has expired.
         attempt.end("ok", [self._name, hold.token], at=min(time.monotonic(), hold.valid_until))
+        self._report("acquire", began)
         return hold
+
+    def _report(self, name: CallName, began: float, outcome: CallOutcome = "ok", error: str = "") -> None:
+        self.on_call(name, time.monotonic() - began, outcome, error)
 
     def _await(self, locker: Locker, wait_s: float) -> Hold:
         """Waits for the lock, like `Locker.acquire`. Wake-ups are recorded as a separate operation that spans
@@ -179,10 +208,17 @@ class Client:
             return
         if MARK is not None:
             signal.pthread_kill(threading.get_ident(), MARK)
-        self._notify_guard("guarded", "WRITE", self._name)
+        began = time.monotonic()
+        answer = self._notify_guard("guarded", "WRITE", self._name)
+        if isinstance(answer, Exception):
+            self._report("write", began, "info", str(answer) or type(answer).__name__)
+        elif Verdicts(*answer).fenced:
+            self._report("write", began)
+        else:
+            self._report("write", began, "fail", STALE_TOKEN)
 
-    def _notify_guard(self, f: str, command: str, *args: str | int) -> None:
-        """Tells the guard of the present hold, and records it."""
+    def _notify_guard(self, f: str, command: str, *args: str | int) -> Any:
+        """Tells the guard of the present hold, and records it. Returns the answer, or the error."""
         attempt = self._recorder.begin(self.number, f, self._name)
         (answer,) = self._guard.ask(command, self._config.backend, self._name, *args)
         if isinstance(answer, Exception):
@@ -190,6 +226,7 @@ class Client:
         else:
             verdicts = Verdicts(*map(bool, answer)) if isinstance(answer, list) else ()
             attempt.end("ok", [self._name, *verdicts])
+        return answer
 
     def _until_ms(self, hold: Hold) -> int:
         """Returns a lower bound of the lease's end on the guard's clock, so that the guard never counts an
@@ -212,10 +249,13 @@ class Client:
         over = time.monotonic() >= hold.valid_until
         began = min(left_at, hold.valid_until)
         release = self._recorder.begin(self.number, "release", value, at=began)
+        called = time.monotonic()
         try:
             locker.release(hold)
             release.end("ok", value, at=hold.valid_until if over else None)
+            self._report("release", called)
         except LockError as error:
             # Either way nobody relies on it beyond its lease.
             self._recorder.lost += isinstance(error, Lost)
             release.end("ok", value, at=min(hold.valid_until, time.monotonic()), error=str(error))
+            self._report("release", called, "fail" if isinstance(error, Lost) else "info", str(error))

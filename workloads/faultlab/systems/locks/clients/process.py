@@ -1,9 +1,10 @@
-"""The lock clients' process: threads, ports and shutdown."""
+"""The lock clients' process: Locust users in threads, ports and shutdown."""
 
 import asyncio
 import functools
 import importlib
 import logging
+import re
 import secrets
 import threading
 import time
@@ -23,11 +24,14 @@ from faultlab.runtime.clock import SystemClock
 from faultlab.runtime.errors import ConfigError, ListenError
 from faultlab.runtime.events import EventRing
 from faultlab.systems.locks.clients.client import Client
+from faultlab.systems.locks.clients.locust_import import import_locust_for_threads
 from faultlab.systems.locks.clients.record import Recorder
+from faultlab.systems.locks.clients.reporter import DashboardConnection, Reporter
 
-# aiohttp is imported where it is used, to save start-up time.
+# aiohttp and Locust are imported where they are used, to save start-up time.
 if TYPE_CHECKING:
     from aiohttp import web
+    from locust import User
 
     from faultlab.runtime.admin import Action, AdminServer
 
@@ -40,12 +44,16 @@ STOPS_WITHIN_S: Final = 10.0
 class Lockers:
     """Runs the clients of one lock; the admin port's `Observed`."""
 
-    def __init__(self, config: LockersConfig, listen: str, admin_port: int, load_port: int) -> None:
-        """Raises ConfigError for an invalid configuration."""
+    def __init__(
+        self, config: LockersConfig, listen: str, admin_port: int, load_port: int, dashboard: str = ""
+    ) -> None:
+        """`dashboard`: the HOST:PORT that takes reports, if any. Raises ConfigError for an invalid
+        configuration."""
         self._config, self._listen, self._ports = config, listen, (admin_port, load_port)
         self._clock = SystemClock()
         self._started_at = self._clock.wall_time()
-        self._guard = _guard_address(config)
+        self._guard = _parse_address("guard", config.guard)
+        self._dashboard = _parse_address("--dashboard", dashboard) if dashboard else None
         if not 1 <= config.clients <= MAX_CLIENTS:
             raise ConfigError(f"clients: {config.clients}; there must be 1 to {MAX_CLIENTS}")
         try:
@@ -69,10 +77,9 @@ class Lockers:
             )
             for number in range(config.clients)
         ]
-        self._threads = [
-            threading.Thread(target=client.run, name=f"client {client.number}", daemon=True)
-            for client in self._clients
-        ]
+        self._threads: list[threading.Thread] = []
+        self._reporter: Reporter | None = None
+        self._finish_requested = False
         self._admin: AdminServer[MemberEvent] | None = None
         self._runner: web.AppRunner | None = None
 
@@ -82,12 +89,46 @@ class Lockers:
     async def start(self) -> None:
         """Opens the ports and starts the clients; raises ListenError."""
         admin = await asyncio.to_thread(importlib.import_module, "faultlab.runtime.admin")
+        self._create_users()
         self._admin = admin.AdminServer(self)
         await self._admin.start(self._listen, self._ports[0])
         await self._serve_history()
         for thread in self._threads:
             thread.start()
         log.info("%d clients of %s", self._config.clients, self._config.backend)
+
+    def _create_users(self) -> None:
+        """Gives each client a Locust user and a thread, and starts reporting their requests."""
+        import_locust_for_threads()
+        import psutil
+        from locust.env import Environment
+
+        from faultlab.systems.locks.clients.user import LockUser
+
+        environment = Environment(user_classes=[LockUser], catch_exceptions=False)
+        for client in self._clients:
+            user, name = LockUser(environment, client), f"client {client.number}"
+            self._threads.append(
+                threading.Thread(target=self._run_user, args=(user,), name=name, daemon=True)
+            )
+        if self._dashboard is not None:
+            process = psutil.Process()
+            self._reporter = Reporter(
+                self._config.name,
+                self._config.clients,
+                DashboardConnection(*self._dashboard).send,
+                lambda: (process.cpu_percent(), process.memory_info().rss),
+            )
+            environment.events.request.add_listener(self._reporter.add_request)  # type: ignore[no-untyped-call]
+            threading.Thread(target=self._reporter.run, name="reporter", daemon=True).start()
+
+    def _run_user(self, user: "User") -> None:
+        try:
+            user.run()  # type: ignore[no-untyped-call]
+        finally:
+            # A run saves Locust's tables once all pods have finished, and they should be complete then.
+            if self._reporter is not None and self._reporter.end_user() and self._finish_requested:
+                self._reporter.await_delivery()
 
     async def hand_over(self) -> None:
         """Makes the clients release their locks."""
@@ -164,6 +205,7 @@ class Lockers:
     async def _finish(self, _request: "web.Request") -> "web.Response":
         from aiohttp import web
 
+        self._finish_requested = True
         self._stopping.set()
         return web.Response(status=202, text="{}")
 
@@ -199,8 +241,8 @@ class Lockers:
             thread.join(max(0.0, deadline - time.monotonic()))
 
 
-def _guard_address(config: LockersConfig) -> tuple[str, int]:
-    host, _, port = config.guard.rpartition(":")
-    if not host or not port.isdigit():
-        raise ConfigError(f"guard: {config.guard!r} is no address; write HOST:PORT")
+def _parse_address(setting: str, address: str) -> tuple[str, int]:
+    host, _, port = address.rpartition(":")
+    if not host or not re.fullmatch(r"[0-9]{1,5}", port) or int(port) > 65535:
+        raise ConfigError(f"{setting}: {address!r} is no address; write HOST:PORT")
     return host.strip("[]"), int(port)

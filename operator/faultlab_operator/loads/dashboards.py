@@ -1,0 +1,54 @@
+"""Finds the pods that serve Locust's page for systems that bring their own clients."""
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from faultlab_operator.children.ownership import controller_uid
+from faultlab_operator.core import Key
+from faultlab_operator.core.cache import Cache, Object
+from faultlab_operator.core.keys import key_of
+from faultlab_operator.members.loads import hub_name_of
+from faultlab_operator.systems import SYSTEMS
+
+
+class Dashboard(NamedTuple):
+    """The pod with Locust's page for one system."""
+
+    system: Key
+    pod: Object
+
+    @property
+    def pod_name(self) -> str:
+        return str(self.pod["metadata"]["name"])
+
+    @property
+    def hub_name(self) -> str:
+        """The name under which the LoadsHub follows the pod."""
+        return hub_name_of(self.pod_name)
+
+
+def find_dashboard(cache: Cache, system: Key) -> Dashboard | None:
+    """Returns None if the system has no dashboard, or if the pod of that name is not the system's own."""
+    manifest = cache.get(*system) if system.kind in SYSTEMS else None
+    if manifest is None or (name_of := SYSTEMS[system.kind].clients.dashboard) is None:
+        return None
+    name = name_of(system.name)
+    owner = cache.get("StatefulSet", system.namespace, name)
+    pod = cache.get("Pod", system.namespace, f"{name}-0")
+    if owner is None or pod is None:
+        return None
+    owners = controller_uid(pod), controller_uid(owner)
+    if None in owners or owners != (owner["metadata"].get("uid"), manifest["metadata"].get("uid")):
+        return None
+    return Dashboard(system, pod)
+
+
+def find_dashboards(cache: Cache, systems: Iterable[Key]) -> list[Dashboard]:
+    """Returns the dashboards of those of the systems that have one."""
+    return [dashboard for system in systems if (dashboard := find_dashboard(cache, system)) is not None]
+
+
+def list_dashboards(cache: Cache) -> list[Dashboard]:
+    """Returns the dashboards of all systems."""
+    kinds = [kind for kind, system in SYSTEMS.items() if system.clients.dashboard is not None]
+    return find_dashboards(cache, (key_of(manifest) for kind in kinds for manifest in cache.list(kind)))

@@ -1,0 +1,30 @@
+"""Imports Locust quickly and quietly."""
+
+import importlib
+import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
+from importlib import metadata
+
+from faultlab.fast_imports import without_collections
+
+
+def import_locust(module: str = "locust") -> None:
+    """Imports a module of Locust, which patches the whole process with gevent."""
+    # Locust's warnings about its own imports would precede the reason why a Locust file cannot start.
+    show, warnings.showwarning = warnings.showwarning, lambda *_, **__: None
+    with without_collections(), _entry_points_read_once():
+        importlib.import_module(module)
+    warnings.showwarning = show
+
+
+@contextmanager
+def _entry_points_read_once() -> Iterator[None]:
+    """gevent looks for plugins before and after each module that it patches, and each time Python would read
+    the metadata of all installed packages again."""
+    read = metadata.entry_points
+    metadata.entry_points = read().select
+    try:
+        yield
+    finally:
+        metadata.entry_points = read
