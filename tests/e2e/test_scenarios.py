@@ -1,15 +1,20 @@
 """The scenarios that the lab brings along: each passes, and shows what it says that it shows."""
 
+import csv
 import json
 import re
 import subprocess
+from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from faultlab.history.operations import pair_events
+from faultlab.history.reading import read_events
 from faultlab_cli.images import images_of
+from faultlab_operator.systems.locks.resource import LockComparisonSpec
 
 from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab
 from tests.e2e.proof import RUN_TIMEOUT_S, passes
@@ -111,6 +116,25 @@ def _names_its_programs(verdict: dict[str, Any]) -> None:
             assert (other[1] if other else " ".join(pinned.groups())) in reported
 
 
+def _assert_locust_agrees_with_the_history(out: Path, backends: set[str]) -> None:
+    """Locust's table, as its dashboard served it, has every acquire, write and release of every backend."""
+    names = {"acquire": "acquire", "guarded": "write", "release": "release"}
+    requests: Counter[tuple[str, str]] = Counter()
+    failures: Counter[tuple[str, str]] = Counter()
+    for operation in pair_events(read_events(out / "history.ndjson")):
+        if operation.f in names:
+            row = str(operation.key), names[operation.f]
+            requests[row] += 1
+            failed = operation.outcome != "ok" or bool(operation.error)
+            failures[row] += failed or (operation.f == "guarded" and not operation.result[2])
+    with (out / "locust-requests.csv").open() as table:
+        rows = {(row["Type"], row["Name"]): row for row in csv.DictReader(table) if row["Type"]}
+    assert rows.keys() == {(backend, name) for backend in backends for name in names.values()}
+    assert {key: int(row["Request Count"]) for key, row in rows.items()} == requests
+    assert {key: int(row["Failure Count"]) for key, row in rows.items()} == failures
+    assert all(float(row["Max Response Time"]) > 0 for row in rows.values())
+
+
 def _tells(*phrases: str) -> Callable[[dict[str, Any]], None]:
     def check(verdict: dict[str, Any]) -> None:
         for phrase in phrases:
@@ -164,6 +188,12 @@ def test_a_scenario_on_offer_ends_in_pass_with_proof(
     try:
         verdict = passes(world_lab, scenario, tmp_path)
         _names_its_programs(verdict)
+        for system in verdict["settings"]["systems"]:
+            if system["kind"] == "LockComparison":
+                backends = {
+                    backend.name for backend in LockComparisonSpec.model_validate(system["spec"]).backends
+                }
+                _assert_locust_agrees_with_the_history(tmp_path / "out", backends)
         SHOWS.get(scenario.stem, lambda _: None)(verdict)
     except (AssertionError, subprocess.TimeoutExpired):
         record_property("failure", _kind_of_failure(tmp_path / "out" / "verdict.json"))

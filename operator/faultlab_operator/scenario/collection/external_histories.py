@@ -8,11 +8,14 @@ from typing import Final
 from faultlab.contract.load import LoadStatus
 from faultlab.history.events import HistoryError
 from faultlab_operator.errors import MemberUnreachable, StorageError
+from faultlab_operator.loads.dashboards import list_dashboards
 from faultlab_operator.members import LoadsHub
 from faultlab_operator.members.loads import hub_name_of
 from faultlab_operator.scenario.collection.history_merge import as_one, merge, placed
+from faultlab_operator.scenario.collection.locust_files import keep_locust_files
 from faultlab_operator.scenario.world import LoadSeen
 from faultlab_operator.services import Services
+from faultlab_operator.systems import SYSTEMS
 
 _ENDED: Final = ("Succeeded", "Failed")
 
@@ -58,7 +61,7 @@ class Writers:
 
     async def fetch(self, path: Path, *, longest: int, timeout_s: float) -> tuple[int, int]:
         """Writes all histories into `path` as one; its size in bytes, and the wall time of its 0 in
-        nanoseconds. Raises as `LoadsHub.fetch_history`."""
+        nanoseconds. Saves Locust's files beside it. Raises as `LoadsHub.fetch_history`."""
         if not self._there:
             raise MemberUnreachable("no pod with a history is left")
         hub, each = self._services.loads, longest // max(1, len(self._there))
@@ -68,6 +71,7 @@ class Writers:
                 name = hub_name_of(pod)
                 await hub.fetch_history(self._namespace, name, part, longest=each, timeout_s=timeout_s)
             statuses = seen_by(hub, self._namespace, tuple(parts))
+            await self._save_locust_files(path.parent)
             place = placed({pod: status for pod, status in statuses.items() if status is not None})
             try:
                 return await asyncio.to_thread(merge, parts, place, path), place.first_ns
@@ -78,6 +82,18 @@ class Writers:
         finally:
             for part in parts.values():
                 part.unlink(missing_ok=True)
+
+    async def _save_locust_files(self, directory: Path) -> None:
+        """A run has one set of these files. With several dashboards, they are the first system's."""
+        cache = self._services.cache
+        for dashboard in list_dashboards(cache):
+            system = dashboard.system
+            histories, manifest = SYSTEMS[system.kind].clients.histories, cache.get(*system)
+            if system.namespace != self._namespace or histories is None or manifest is None:
+                continue
+            if self._there[0] in histories(manifest):
+                await keep_locust_files(self._services.loads, self._namespace, dashboard.hub_name, directory)
+                return
 
     def close(self) -> None:
         for pod, hurry in self._hurry.items():

@@ -5,11 +5,12 @@ from dataclasses import replace
 import pytest
 
 from faultlab.contract.run import FaultRecord
-from faultlab_chaos.contract.metering import MeterReading, MeterReadings
+from faultlab_chaos.contract.metering import Flow, MeterReading, MeterReadings
 from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Key
 from faultlab_operator.faults import traffic_sampler
 from faultlab_operator.metering.survey import Survey
+from faultlab_operator.metering.traces import NODE
 from faultlab_operator.scenario.collection.run_traffic import HEAD_START_S, LONGEST_WAIT_S, RunTraffic
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.world import ApplyLoad
@@ -94,3 +95,16 @@ def test_the_phases_wait_before_the_load_and_before_the_judge():
     world = SimulatedWorld(bend=bend).run()
     assert in_phase_s(world, "Check") > 100
     assert world.progress.reasons == (), "the wait must not use up the judge's time"
+
+
+async def test_reports_to_a_dashboard_are_filed_with_the_labs_own_traffic():
+    def flow(peer):
+        return Flow(peer=peer, port=7001, is_client=True, counts=())
+
+    class Metering(Agents):
+        async def post(self, *_):
+            return MeterReadings({"holder": MeterReading(flows=(flow("10.0.0.9"), flow("10.0.0.2")))})
+
+    sampler = traffic_sampler.TrafficSampler(Metering(), tuple, lambda: [{"status": {"podIP": "10.0.0.9"}}])
+    readings = await sampler._read("node", [])
+    assert [flow.peer for flow in readings["holder"].flows] == [NODE, "10.0.0.2"]

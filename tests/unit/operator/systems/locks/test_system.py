@@ -37,7 +37,7 @@ def manifest(**spec: Any) -> dict[str, Any]:
     return {"metadata": {"name": "cmp"}, "spec": spec}
 
 
-def test_every_pod_that_is_made_is_a_member_so_that_faults_can_name_it() -> None:
+def test_every_pod_but_the_dashboard_is_a_member_so_that_faults_can_name_it() -> None:
     made = comparison()
     pods = set()
     for child in (*server_children(made, "image"), *client_children(made, "image")):
@@ -47,7 +47,8 @@ def test_every_pod_that_is_made_is_a_member_so_that_faults_can_name_it() -> None
         elif "replicas" in child.get("spec", {}):
             pods |= {f"{name}-{index}" for index in range(child["spec"]["replicas"])}
     members = SYSTEM.members(manifest())
-    assert pods == set(members)
+    assert pods == {*members, "cmp-locust-0"}
+    assert "cmp-locust-0" not in members
     assert len(members) == 1 + (1 + 5 + 3 + 3) + 4 * 2
 
 

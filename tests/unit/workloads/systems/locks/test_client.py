@@ -4,6 +4,7 @@ import functools
 import threading
 import time
 from typing import Any
+from unittest.mock import Mock
 
 import msgspec
 import pytest
@@ -11,7 +12,8 @@ import pytest
 from faultlab.contract.locks import LOST, LockersConfig
 from faultlab.history.events import Event
 from faultlab.history.operations import Operation, pair_events
-from faultlab.locks import Hold, Unsure
+from faultlab.locks import Busy, Hold, Lost, Unsure
+from faultlab.locks.servers import NoAnswer
 from faultlab.systems.locks.clients import client
 from faultlab.systems.locks.clients.client import Client
 from faultlab.systems.locks.clients.record import Recorder
@@ -44,10 +46,7 @@ class Lock:
     def release(self, _hold: Hold) -> None:
         self.stopping.set()
 
-    def __enter__(self) -> "Lock":
-        return self
-
-    def __exit__(self, *_: object) -> None:
+    def close(self) -> None:
         pass
 
 
@@ -88,7 +87,11 @@ def test_a_client_hears_before_the_end_that_it_loses_its_lock_and_keeps_none_for
 
     monkeypatch.setattr(recorder, "begin", begin_and_free_the_write)
     guard: Any = functools.partial(Guard, writable)
-    Client(0, config, lambda: lock, guard, recorder, stopping).run()  # type: ignore[arg-type,return-value]
+    contender = Client(0, config, lambda: lock, guard, recorder, stopping)  # type: ignore[arg-type,return-value]
+    contender.open()
+    while not contender.is_stopping:
+        contender.contend()
+    contender.close()
     events: list[Event] = [msgspec.json.decode(line, type=Event) for line in recorder.history()]
     by_name: dict[str, Operation] = {op.f: op for op in pair_events(events)}
     lost_s = by_name["lost"].start / 1e9
@@ -100,3 +103,34 @@ def test_a_client_hears_before_the_end_that_it_loses_its_lock_and_keeps_none_for
         assert by_name["enter"].start / 1e9 + work_s + LEASE_S < lost_s < wrote.end / 1e9
     else:
         assert by_name["release"].start / 1e9 < lease_ends_s
+
+
+@pytest.mark.parametrize(
+    ("command", "error", "expected"),
+    [
+        ("", None, [("acquire", "ok"), ("write", "ok"), ("release", "ok")]),
+        ("acquire", Busy("held"), [("acquire", "fail")]),
+        ("acquire", Unsure("silent"), [("acquire", "info")]),
+        ("WRITE", [1, 0], [("acquire", "ok"), ("write", "fail"), ("release", "ok")]),
+        ("WRITE", NoAnswer("silent"), [("acquire", "ok"), ("write", "info"), ("release", "ok")]),
+        ("release", Lost("expired"), [("acquire", "ok"), ("write", "ok"), ("release", "fail")]),
+        ("release", Unsure("silent"), [("acquire", "ok"), ("write", "ok"), ("release", "info")]),
+    ],
+)
+def test_a_client_reports_each_call_with_its_outcome(
+    command: str, error: Any, expected: list[tuple[str, str]]
+) -> None:
+    lock, guard = Mock(looks=0), Mock()
+    lock.acquire.return_value = Hold("x", "secret", time.monotonic() + 3600, 7)
+    if command in ("acquire", "release"):
+        getattr(lock, command).side_effect = error
+    answers = {"CLOCK": 1, "WRITE": [1, 1], command: error}
+    guard.ask.side_effect = lambda name, *_: [answers.get(name, b"OK")]
+    config = LockersConfig("pod", "x", "", "", clients=1, work_ms=0, extend=False)
+    contender = Client(0, config, lambda: lock, lambda _: guard, Recorder("x", "pod", 0), threading.Event())
+    contender.on_call = on_call = Mock()
+    contender.open()
+    contender.contend()
+    calls = [call.args for call in on_call.call_args_list]
+    assert [(name, outcome) for name, _, outcome, _ in calls] == expected
+    assert all(bool(message) == (outcome != "ok") for _, _, outcome, message in calls)

@@ -1,6 +1,7 @@
 """Clients of a lock as a process: what they do, what they record, and how they end."""
 
 import json
+import re
 import signal
 import sys
 import time
@@ -57,6 +58,7 @@ def test_clients_share_a_lock_and_write_down_every_hold(tmp_path: Path) -> None:
         "127.0.0.1",
     ]
     command = [*node, "lockers", "--config", f"{tmp_path}/lockers.json", "--listen", "127.0.0.1"]
+    command += ["--dashboard", f"127.0.0.1:{free_port()}"]  # Nothing listens there, and the clients go on.
     with redis(store, tmp_path), started(guard, client):
         with started([*command, "--admin-port", str(own), "--port", str(page)], page) as process:
             deadline = time.monotonic() + 60
@@ -64,6 +66,10 @@ def test_clients_share_a_lock_and_write_down_every_hold(tmp_path: Path) -> None:
             while len(holders(page)) < 3 or json.loads(asked(own, "/status"))["holds"] < 20:
                 assert time.monotonic() < deadline
                 time.sleep(0.05)
+            # Locust would catch SIGWINCH, the mark before each write.
+            caught = re.search(r"SigCgt:\s+(\w+)", Path(f"/proc/{process.pid}/status").read_text())
+            assert caught is not None
+            assert not int(caught[1], 16) & 1 << signal.SIGWINCH - 1
             asked(page, "/faultlab/finish", "POST")
             while json.loads(asked(page, "/faultlab/status"))["phase"] != "finished":
                 assert time.monotonic() < deadline

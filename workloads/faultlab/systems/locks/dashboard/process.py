@@ -3,6 +3,7 @@
 import html
 import logging
 import signal
+import sys
 import time
 from collections.abc import Sequence
 from datetime import UTC, datetime
@@ -87,6 +88,7 @@ class Dashboard:
     def run(self, listen: str, page_port: int, reports_port: int) -> None:
         """Serves until SIGTERM or SIGINT; raises ListenError."""
         host = page_host(listen)
+        del sys.argv[1:]  # Locust's page would read --config as its own option.
         web_ui = self._environment.create_web_ui(host, page_port, delayed_start=True)
         assert web_ui.app is not None
         FaultsTab(self, web_ui)

@@ -1,0 +1,72 @@
+"""How the operator finds the Locust dashboard of a LockComparison, leads to it, and sends it news."""
+
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from faultlab.contract.observatory import Lab as LabState
+from faultlab.contract.observatory import Load, System
+from faultlab_operator.core import Key
+from faultlab_operator.http.load_news import LoadNews
+from faultlab_operator.http.observatory.journal import Journal
+from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots
+from faultlab_operator.loads.dashboards import find_dashboard
+
+from tests.unit.operator.http.pages_lab import Lab, make_lab, serving
+
+SYSTEM = Key("LockComparison", "lab", "locks")
+
+
+def put_comparison(lab: Lab, *, set_owner: str = "comparison", pod_owner: str = "set") -> None:
+    def metadata(name: str, uid: str, owner: str = "") -> dict[str, Any]:
+        owners = [{"uid": owner, "controller": True}] if owner else []
+        return {"namespace": "lab", "name": name, "uid": uid, "ownerReferences": owners}
+
+    lab.cache.put({"kind": SYSTEM.kind, "metadata": metadata("locks", "comparison"), "spec": {}})
+    lab.cache.put({"kind": "StatefulSet", "metadata": metadata("locks-locust", "set", set_owner)})
+    status = {"phase": "Running", "podIP": "127.0.0.1"}
+    lab.cache.put({"kind": "Pod", "metadata": metadata("locks-locust-0", "pod", pod_owner), "status": status})
+
+
+async def test_the_root_of_locusts_port_leads_to_the_dashboard(lab: Lab) -> None:
+    put_comparison(lab)
+    async with serving(lab) as (_, session):
+        answer = await session.get("/", allow_redirects=False)
+    assert answer.headers["Location"] == "lab/locks-locust-0/"
+
+
+@pytest.mark.parametrize("owners", [{"set_owner": "other"}, {"pod_owner": "other"}, {"pod_owner": ""}])
+def test_a_pod_that_only_has_the_name_is_no_dashboard(lab: Lab, owners: dict[str, str]) -> None:
+    put_comparison(lab, **owners)
+    assert find_dashboard(lab.cache, SYSTEM) is None
+
+
+def test_the_labs_page_links_to_the_dashboard(tmp_path: Path) -> None:
+    lab = make_lab(tmp_path, locust_url="http://localhost:8089")
+    put_comparison(lab)
+    lab.hub.load(ok=1)
+    (load,) = (state for state in LabSnapshots(lab.services).take() if isinstance(state, Load))
+    assert load.page == "http://localhost:8089/lab/locks-locust-0/"
+
+
+async def test_a_dashboard_gets_the_full_state_again_after_a_restart(
+    lab: Lab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    journal = Journal("a", "embedded")
+    journal.add(System(0, "LockComparison/lab/locks", *SYSTEM), 0)
+    news = LoadNews(lab.services, journal)
+    put_comparison(lab)
+    lab.hub.load(ok=1)
+    await news.publish()
+    await news.publish()
+    assert len(lab.hub.sent) == 1
+    restarted = msgspec.structs.replace(lab.hub.status("", ""), started_at_monotonic_ns=1)
+    monkeypatch.setattr(lab.hub, "status", lambda *_: restarted)
+    await news.publish()
+    for sent in lab.hub.sent:
+        (state,) = sent.changes
+        assert isinstance(state, LabState)
+        assert [system.name for system in state.systems] == ["locks"]
+    assert len(lab.hub.sent) == 2
