@@ -123,7 +123,7 @@ class LocustProxy:
                 return pod
         raise web.HTTPNotFound(
             text=f"there is no load pod {name[:100]!r} in namespace {namespace[:100]!r} (any more): "
-            "a load's pod goes with its LoadTest or LockComparison\n"
+            "a load's pod goes with its LoadTest or system\n"
         )
 
 

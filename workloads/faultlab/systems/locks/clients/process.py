@@ -119,12 +119,12 @@ class Lockers:
                 DashboardConnection(*self._dashboard).send,
                 lambda: (process.cpu_percent(), process.memory_info().rss),
             )
-            environment.events.request.add_listener(self._reporter.add_request)  # type: ignore[no-untyped-call]
+            environment.events.request.add_listener(self._reporter.add_request)
             threading.Thread(target=self._reporter.run, name="reporter", daemon=True).start()
 
     def _run_user(self, user: "User") -> None:
         try:
-            user.run()  # type: ignore[no-untyped-call]
+            user.run()
         finally:
             # A run saves Locust's tables once all pods have finished, and they should be complete then.
             if self._reporter is not None and self._reporter.end_user() and self._finish_requested:

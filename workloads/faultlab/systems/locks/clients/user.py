@@ -10,18 +10,18 @@ from faultlab.contract.lock_reports import CallName, CallOutcome
 from faultlab.systems.locks.clients.client import Client
 
 
-class LockUser(User):
+class LockUser(User):  # type: ignore[misc]
     """Contends for one lock, and fires Locust's `request` event for each acquire, write and release."""
 
     def __init__(self, environment: Environment, client: Client) -> None:
-        super().__init__(environment)  # type: ignore[no-untyped-call]
+        super().__init__(environment)
         self.client = client
         client.on_call = functools.partial(_fire_request, environment, client.backend)
 
     def on_start(self) -> None:
         self.client.open()
 
-    @task
+    @task  # type: ignore[untyped-decorator]
     def contend(self) -> None:
         """Makes one attempt to acquire the lock, write and release it."""
         if self.client.is_stopping:

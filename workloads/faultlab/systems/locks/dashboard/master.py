@@ -23,7 +23,7 @@ MISSING_AFTER_S: Final = 2.0
 USER_CLASS: Final = "LockUser"
 
 
-class ObservingMaster(MasterRunner):
+class ObservingMaster(MasterRunner):  # type: ignore[misc]
     """Has a worker for each pod of clients. Locust's page shows its Workers tab only for a MasterRunner."""
 
     def __init__(self, environment: Environment, config: DashboardConfig, counts: CallCounts) -> None:
@@ -47,7 +47,7 @@ class ObservingMaster(MasterRunner):
         backend, counted = self._backends[report.pod], self._next_call[report.pod]
         for call in report.calls[max(0, counted - report.first_call) :]:
             error = self._counts.add(report.pod, backend, call, now_s)
-            self.stats.log_request(backend, call.name, call.latency_ms, 0)  # type: ignore[arg-type]
+            self.stats.log_request(backend, call.name, call.latency_ms, 0)
             if error is not None:
                 self.stats.log_error(backend, call.name, error)
         self._next_call[report.pod] = max(counted, report.first_call + len(report.calls))

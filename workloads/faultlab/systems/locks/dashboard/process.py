@@ -75,7 +75,7 @@ class Dashboard:
 
     @property
     def users(self) -> int:
-        return self._master.user_count
+        return int(self._master.user_count)
 
     def ticks(self) -> list[Tick]:
         """Returns the ticks completed since the last call."""
