@@ -17,6 +17,7 @@ from faultlab_cli.cluster.kube import Kube, Resource, pod_proxy
 from faultlab_cli.errors import CliError
 
 from tests.support import ROOT
+from tests.support.kernel import skip_if_scenario_cannot_run
 
 FAULTLAB = [sys.executable, "-c", "from faultlab_cli.main import main; main()"]
 NAMESPACE = "faultlab"
@@ -138,6 +139,7 @@ class Lab(ABC):
         self, scenario: Path, out: Path, *more: str, timeout_s: float = 150
     ) -> tuple[int, dict[str, Any]]:
         """`faultlab run`; its exit code and its verdict.json ({} where there is none)."""
+        skip_if_scenario_cannot_run(scenario)
         ended = self.faultlab("run", str(scenario), "--out", str(out), *more, timeout_s=timeout_s)
         (out.parent / f"{out.name}.log").write_text(ended.stdout + ended.stderr)
         verdict = out / "verdict.json"

@@ -12,6 +12,7 @@ import yaml
 
 from tests.e2e.lab import Lab
 from tests.e2e.proof import assert_story_is_true
+from tests.support.kernel import skip_without_shaping
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
@@ -124,6 +125,7 @@ def witness(lab: Lab, original: Path, *options: str) -> str:
 
 
 def test_labels_alone_delay_all_links_of_their_pods(shop: Lab, tmp_path: Path) -> None:
+    skip_without_shaping()
     original, converted = convert(shop, tmp_path, "NetworkChaos", STOCK | DELAY)
     with acting(shop, converted):
         assert witness(shop, original) == "confirmed"
@@ -134,6 +136,7 @@ def test_labels_alone_delay_all_links_of_their_pods(shop: Lab, tmp_path: Path) -
 def test_half_of_one_service_is_slow_towards_another(
     shop: Lab, tmp_path: Path, options: tuple[str, ...]
 ) -> None:
+    skip_without_shaping()
     spec = WEB | DELAY | {"mode": "fixed-percent", "value": "50", "target": STOCK}
     original, converted = convert(shop, tmp_path, "NetworkChaos", spec, *options)
     with acting(shop, converted) as status:
@@ -176,6 +179,7 @@ def test_a_pod_kill_deletes_one_pod(shop: Lab, tmp_path: Path) -> None:
 
 
 def test_a_workflow_runs_as_a_scenario(shop: Lab, tmp_path: Path) -> None:
+    skip_without_shaping()
     templates = [
         {"name": "all", "templateType": "Serial", "children": ["wait", "both"]},
         {"name": "wait", "templateType": "Suspend", "deadline": "2s"},

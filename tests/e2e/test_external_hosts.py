@@ -13,6 +13,7 @@ import yaml
 
 from tests.e2e.kind_lab import KindLab
 from tests.e2e.lab import Lab
+from tests.support.kernel import skip_without_shaping
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
@@ -70,6 +71,7 @@ def namespace(world_lab: Lab) -> Iterator[str]:
 @pytest.mark.embedded
 def test_a_host_that_is_a_pods_second_address(world_lab: Lab, namespace: str, tmp_path: Path) -> None:
     """The world has no way out, so a pod that is no member takes an address that no pod is ever given."""
+    skip_without_shaping()
     (node,) = world_lab.kube().get("/api/v1/nodes")["items"]
     address = str(ip_address(node["status"]["addresses"][0]["address"]) + 98)
     world_lab.put(namespace, server_pod("payments", ADD_ADDRESS.format(address) + SERVER))
@@ -79,6 +81,8 @@ def test_a_host_that_is_a_pods_second_address(world_lab: Lab, namespace: str, tm
 
 @pytest.mark.kind
 def test_a_container_beside_kind(kind_lab: KindLab, namespace: str, tmp_path: Path) -> None:
+    skip_without_shaping()
+
     def docker(*arguments: str) -> str:
         done = subprocess.run(["docker", *arguments], capture_output=True, text=True, timeout=120, check=True)
         return done.stdout.strip()

@@ -20,6 +20,7 @@ from faultlab_operator.faults.contract import LEASE_MS
 
 from tests.e2e import clusters
 from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, NEEDS_A_CORE, ROOT, SYSTEM_NAMESPACE, Lab
+from tests.support.kernel import skip_without_shaping
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(420)]
@@ -116,6 +117,7 @@ class Cluster:
 @pytest.fixture
 def demo(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """Embedded, each test has its own world: repeated kills would add up to minutes of restart back-off."""
+    skip_without_shaping()
     on_kind = request.config.getoption("--world") == "kind"
     lab = request.getfixturevalue("world_lab" if on_kind else "own_lab")
     assert on_kind or lab.faultlab("up").returncode == 0
@@ -248,6 +250,7 @@ def test_no_kind_reaches_the_lab_or_everything(demo: Cluster) -> None:
 
 
 def benchmark(config: pytest.Config, folder: Path, part: str, *options: str) -> dict[str, Any]:
+    skip_without_shaping()
     on_kind = config.getoption("--world") == "kind"
     world = ["--context", config.getoption("--kube-context")] if on_kind else []
     program, out = ROOT / "benchmarks" / "fault_lifecycle.py", folder / "result.json"

@@ -14,6 +14,7 @@ from faultlab_cli.learn.dialogue import Dialogue
 from faultlab_operator.course.stored import run_of
 
 from tests.e2e.lab import Lab
+from tests.support.kernel import skip_if_scenario_cannot_run
 
 pytestmark = [pytest.mark.e2e, pytest.mark.soak]
 LIVE = [entry.name for chapter in play.contents().chapters for entry in chapter.lessons if entry.live]
@@ -37,6 +38,8 @@ def test_a_lesson_is_played_live_with_each_answer(
 ) -> None:
     lesson = catalogue.load(name)
     settings = (lesson.resolve(), lesson.other())
+    for values in settings:
+        skip_if_scenario_cannot_run(Path(lesson.scenario(values).scenario))
     runs = [live.run_in(world_lab.kube(), namespace, lesson, each) for each in settings]
     assert play.side_by_side(lesson, *runs).problems == ()
     for both in (runs, runs[::-1]):

@@ -11,6 +11,7 @@ import pytest
 from tests.e2e import clusters
 from tests.e2e.kind_lab import KindLab
 from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, Lab
+from tests.support.kernel import skip_without_shaping
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.xdist_group("network faults")]
@@ -34,6 +35,8 @@ def demo(world_lab: Lab) -> Iterator[Lab]:
 @contextmanager
 def fault(lab: Lab, kind: str, spec: dict[str, Any]) -> Iterator[dict[str, Any]]:
     """Yields the fault's status once it is proven or refused."""
+    if kind == "NetworkFault":
+        skip_without_shaping()
     selector = {"system": {"kind": "RaftCluster", "name": "demo"}}
     document = {"apiVersion": clusters.API, "kind": kind, "metadata": {"name": "fault"}}
     kube = lab.kube()

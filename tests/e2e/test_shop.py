@@ -10,6 +10,7 @@ import yaml
 
 from tests.e2e.lab import ROOT, Lab
 from tests.e2e.reader import Reader
+from tests.support.kernel import skip_without_shaping
 from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
@@ -97,6 +98,7 @@ def is_mended(lab: Lab) -> bool:
 @pytest.mark.soak
 @pytest.mark.timeout(1800)
 def test_four_weaknesses_are_found_and_mended(world_lab: Lab, tmp_path: Path) -> None:
+    skip_without_shaping()
     reader = Reader(world_lab, tmp_path)
     run = "faultlab run shop-scenarios.yaml --locustfile examples/shop/locustfile.py"
     reader.type("faultlab apply -f examples/shop/shop.yaml")

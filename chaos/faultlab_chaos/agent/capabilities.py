@@ -15,6 +15,7 @@ from faultlab_chaos.contract.wire import Capabilities, Capability
 from faultlab_chaos.errors import ChaosError
 from faultlab_chaos.injectors import INJECTORS
 from faultlab_chaos.injectors.contract import CapabilityCheck, capability_checks_of
+from faultlab_chaos.kernel_modules import advise_on_unbuilt, describe_unbuilt, find_unbuilt
 
 _LOOPBACK_INDEX: Final = 1
 
@@ -42,10 +43,14 @@ def _try(name: str, check: CapabilityCheck) -> Capability:
         with ThreadPoolExecutor(1) as thread:
             thread.submit(alone).result()
     except NetlinkError as error:
-        return Capability(name, False, f"not in this kernel ({os.strerror(error.code)})", check.remedy)
+        reason = f"not in this kernel ({os.strerror(error.code)})"
     except (ChaosError, OSError) as error:
-        return Capability(name, False, str(error) or type(error).__name__, check.remedy)
-    return Capability(name, True, check.purpose)
+        reason = str(error) or type(error).__name__
+    else:
+        return Capability(name, True, check.purpose)
+    if module := find_unbuilt(check.modules):
+        return Capability(name, False, describe_unbuilt(module), advise_on_unbuilt(module))
+    return Capability(name, False, reason, check.remedy)
 
 
 def _qdisc(kind: str, **parameters: object) -> Callable[[], None]:

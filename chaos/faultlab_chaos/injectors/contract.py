@@ -22,6 +22,8 @@ class CapabilityCheck(NamedTuple):
     ChaosError, OSError or pyroute2's NetlinkError."""
     remedy: str = ""
     """What a node needs for it, as advice. Leave it empty if the attempt's error gives the advice."""
+    modules: tuple[str, ...] = ()
+    """The kernel modules that it needs. If the kernel is built without one, a failure says so instead."""
 
 
 ALLOW_PTRACE: Final = (

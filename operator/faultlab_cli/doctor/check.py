@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
+from faultlab_chaos import kernel_modules
+
 Status = Literal["ok", "limited", "missing"]
 _TIMEOUT_S: Final = 60.0
 _NOT_FOUND: Final = 127
@@ -49,6 +51,10 @@ class Machine:
 
     def kernel(self) -> str:
         return platform.release()
+
+    def find_unbuilt(self, modules: Sequence[str]) -> str | None:
+        """Returns the first of the modules that the kernel is known to be built without."""
+        return kernel_modules.find_unbuilt(modules)
 
     def python(self) -> tuple[int, int, int]:
         number = platform.python_version_tuple()

@@ -3,9 +3,10 @@ trying."""
 
 import json
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
+from faultlab_chaos.kernel_modules import HTTP_MODULES, SHAPING_MODULES, advise_on_unbuilt
 from faultlab_cli.doctor.check import Check, Machine
 from faultlab_cli.doctor.namespaces import (
     SYSCTL_FILE,
@@ -46,22 +47,23 @@ def linux_checks(machine: Machine) -> list[Check]:
             ("shaping",),
             "shaping",
             "NetworkFault: delay, loss, reordering (partitions do not need it)",
-            _module_fix(machine, "nft_fwd_netdev"),
+            _module_fix(machine, SHAPING_MODULES),
         ),
         _inside(
             tried,
-            ("http", "endConnections"),
+            ("http",),
             "tproxy",
             "HttpFault: leads a pod's connections through a relay",
-            _module_fix(machine, "nft_tproxy"),
+            _module_fix(machine, HTTP_MODULES),
         ),
         _inside(
             tried,
-            ("netem",),
-            "netem",
-            "other tools' network faults (Faultlab's do not need it)",
-            _module_fix(machine, "sch_netem"),
+            ("endConnections",),
+            "older connections",
+            "HttpFault: resets the connections that are older than its relay",
+            "allow ptrace (see below), or write `openConnections: keep`",
         ),
+        _inside(tried, ("netem",), "netem", "other tools' network faults (Faultlab's do not need it)", ""),
         _ptrace(machine, tried),
         _inside(tried, ("clock",), "clock", "ClockFault: shifts the clocks of a running process", ""),
         _inside(
@@ -109,9 +111,11 @@ def _inside(
     return Check(title, "ok", what_for, "tried, works", required=required)
 
 
-def _module_fix(machine: Machine, module: str) -> str:
-    """Debian has the module in its kernel's package; the others keep it in one of its own."""
-    load = f"sudo modprobe {module}"
+def _module_fix(machine: Machine, modules: Sequence[str]) -> str:
+    """Debian has all modules in its kernel's package; the others keep some in a separate package."""
+    if unbuilt := machine.find_unbuilt(modules):
+        return advise_on_unbuilt(unbuilt)
+    load = f"sudo modprobe -a {' '.join(modules)}"
     return {
         "ubuntu": f"sudo apt install linux-modules-extra-$(uname -r) && {load}",
         "fedora": f"sudo dnf install kernel-modules-extra-$(uname -r) && {load}",

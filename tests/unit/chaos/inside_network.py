@@ -25,6 +25,7 @@ from faultlab_chaos.traffic import dns
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.resource import ServiceAt
 
+from tests.support.kernel import skip_without_shaping
 from tests.support.polling import until
 from tests.unit.chaos.network_lab import NetworkLab, interfaces
 from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, Pod, deaf, injection
@@ -43,6 +44,7 @@ EFFECTS = {
 
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+    skip_without_shaping()
     node = Node(tmp_path_factory.mktemp("node"))
     try:
         for pod in node.add_pods(3):  # Many distributions filter strictly, which the detour has to survive.

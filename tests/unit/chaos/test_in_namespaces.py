@@ -29,22 +29,19 @@ DEADLINE_S = 400
 
 
 @pytest.fixture(scope="module")
-def outcomes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[str]]:
-    """Name of a test inside -> what its cases complain of; empty strings for those that passed."""
+def outcomes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[ElementTree.Element]]:
+    """The JUnit elements of the cases of each test inside, by the test's name."""
     tried = subprocess.run([*UNSHARE, "true"], capture_output=True, text=True, check=False)
     if tried.returncode != 0:
         pytest.skip(f"no namespaces on this machine ({tried.stderr.strip()}): see `faultlab doctor`")
     folders = [tmp_path_factory.mktemp("inside") for _ in SIDE_BY_SIDE]
     with ThreadPoolExecutor(len(folders)) as threads:
         reports = list(threads.map(_run_inside, SIDE_BY_SIDE, folders))
-    complaints: dict[str, list[str]] = {}
+    cases: dict[str, list[ElementTree.Element]] = {}
     for report in reports:
         for case in ElementTree.parse(report).iter("testcase"):
-            texts = [
-                child.text or child.get("message", "") for child in case if child.tag in ("failure", "error")
-            ]
-            complaints.setdefault(case.attrib["name"].partition("[")[0], []).append("\n".join(texts))
-    return complaints
+            cases.setdefault(case.attrib["name"].partition("[")[0], []).append(case)
+    return cases
 
 
 def _run_inside(files: list[Path], folder: Path) -> Path:
@@ -65,6 +62,11 @@ def _run_inside(files: list[Path], folder: Path) -> Path:
 
 @pytest.mark.timeout(DEADLINE_S + 10)
 @pytest.mark.parametrize("name", NAMES)
-def test_inside(outcomes: dict[str, list[str]], name: str) -> None:
+def test_inside(outcomes: dict[str, list[ElementTree.Element]], name: str) -> None:
     assert name in outcomes, "it was not run"
-    assert not any(outcomes[name]), "\n".join(outcomes[name])
+    results = [result for case in outcomes[name] for result in case]
+    failures = [result for result in results if result.tag in ("failure", "error")]
+    assert not failures, "\n".join(failure.text or failure.get("message", "") for failure in failures)
+    for result in results:
+        if result.tag == "skipped":
+            pytest.skip(result.get("message", ""))

@@ -16,6 +16,7 @@ from faultlab_chaos.contract.wire import NetworkInjection, ShapedPod
 from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.contract import CapabilityCheck, Injector
 from faultlab_chaos.injectors.subject import LEASE_MS, NAME, POD, TIMEOUT_S, injected, running_subject
+from faultlab_chaos.kernel_modules import SHAPING_MODULES
 from faultlab_chaos.netlink import NETFILTER, Netlink
 from faultlab_chaos.shaping import ruleset
 from faultlab_chaos.shaping.ruleset import Device
@@ -23,7 +24,7 @@ from faultlab_chaos.traffic import dns
 
 _SENDER, _RECEIVER = "192.0.2.1", "192.0.2.2"
 _LOAD_MODULES: Final = (
-    "use Linux 5.12 or later, and on the node run `modprobe -a veth nf_tables nft_fwd_netdev`"
+    f"use Linux 5.12 or later, and on the node run `modprobe -a {' '.join(SHAPING_MODULES)}`"
 )
 _SO_NO_CHECK: Final = 11
 _RETRY_S: Final = 0.1
@@ -53,17 +54,22 @@ def checks(
 
     return {
         "shaping": CapabilityCheck(
-            "NetworkFault: delay, drop and change the packets that pods receive", shape, _LOAD_MODULES
+            "NetworkFault: delay, drop and change the packets that pods receive",
+            shape,
+            _LOAD_MODULES,
+            SHAPING_MODULES,
         ),
         "external": CapabilityCheck(
             "NetworkFault: act on what pods receive from hosts outside the cluster",
             partial(_takes_the_rules, outgoing=False),
             _LOAD_MODULES,
+            SHAPING_MODULES,
         ),
         "egress": CapabilityCheck(
             "NetworkFault: act on what pods send to hosts outside the cluster",
             partial(_takes_the_rules, outgoing=True),
             "use Linux 5.17 or later with CONFIG_NETFILTER_EGRESS, or write direction: in",
+            SHAPING_MODULES,
         ),
         "dns": CapabilityCheck(
             "NetworkFault: fail the answers of the cluster's name server", _has_name_server

@@ -36,6 +36,7 @@ INSIDE = dict.fromkeys(
 UBUNTU = 'NAME="Ubuntu"\nID=ubuntu\nID_LIKE=debian\n'
 MINT = 'ID=linuxmint\nID_LIKE="ubuntu debian"\n'
 FEDORA = "ID=fedora\n"
+LOAD_SHAPING = "sudo modprobe -a veth nf_tables nft_fwd_netdev"
 APPARMOR = {"kernel__apparmor_restrict_unprivileged_userns": "1"}
 REFUSED = Answer(1, "", "unshare: write failed /proc/self/uid_map: Operation not permitted")
 
@@ -58,6 +59,7 @@ class FakeMachine(Machine):
         self.kubectl = "v1.34.1"
         self.kind = "v0.32.0"
         self.etcd = "3.6.17"
+        self.unbuilt = ""
         self.disk = 100 * GIB
         self.core_count = 8
         self.commands: list[Sequence[str]] = []
@@ -71,6 +73,9 @@ class FakeMachine(Machine):
 
     def kernel(self) -> str:
         return "6.8.0"
+
+    def find_unbuilt(self, modules: Sequence[str]) -> str | None:
+        return self.unbuilt if self.unbuilt in modules else None
 
     def python(self) -> tuple[int, int, int]:
         return self.version
@@ -208,10 +213,10 @@ def test_what_cannot_be_tried_without_namespaces_is_missing_and_says_why() -> No
 @pytest.mark.parametrize(
     ("release", "fix"),
     [
-        (UBUNTU, "sudo apt install linux-modules-extra-$(uname -r) && sudo modprobe nft_fwd_netdev"),
-        (MINT, "sudo apt install linux-modules-extra-$(uname -r) && sudo modprobe nft_fwd_netdev"),
-        (FEDORA, "sudo dnf install kernel-modules-extra-$(uname -r) && sudo modprobe nft_fwd_netdev"),
-        ("ID=debian\n", "sudo modprobe nft_fwd_netdev"),
+        (UBUNTU, "sudo apt install linux-modules-extra-$(uname -r) && " + LOAD_SHAPING),
+        (MINT, "sudo apt install linux-modules-extra-$(uname -r) && " + LOAD_SHAPING),
+        (FEDORA, "sudo dnf install kernel-modules-extra-$(uname -r) && " + LOAD_SHAPING),
+        ("ID=debian\n", LOAD_SHAPING),
     ],
 )
 def test_shaping_may_be_missing_and_the_command_fits_the_distribution(release: str, fix: str) -> None:
@@ -221,6 +226,24 @@ def test_shaping_may_be_missing_and_the_command_fits_the_distribution(release: s
     check = found(machine)["shaping"]
     assert (check.status, check.fix) == ("missing", fix)
     assert embedded_world_can_run(checks(machine))
+
+
+def test_no_package_is_advised_for_a_module_that_the_kernel_is_built_without() -> None:
+    fix = found(FakeMachine(inside=INSIDE | {"shaping": "no"}, unbuilt="nft_fwd_netdev"))["shaping"].fix
+    assert "CONFIG_NFT_FWD_NETDEV" in fix
+    assert "sudo" not in fix
+
+
+def test_http_faults_get_all_their_modules_and_netem_gets_no_advice() -> None:
+    after = found(FakeMachine(inside=INSIDE | {"http": "no", "netem": "no"}))
+    assert after["tproxy"].fix.endswith("modprobe -a nf_tables nft_tproxy nft_reject_inet tcp_diag")
+    assert (after["netem"].status, after["netem"].fix) == ("missing", "")
+
+
+def test_older_connections_that_cannot_be_ended_do_not_rule_out_http_faults() -> None:
+    after = found(FakeMachine(inside=INSIDE | {"endConnections": "no"}))
+    assert (after["tproxy"].status, after["older connections"].status) == ("ok", "missing")
+    assert "modprobe" not in after["older connections"].fix
 
 
 @pytest.mark.parametrize("name", ["nftables", "bridge", "veth"])
