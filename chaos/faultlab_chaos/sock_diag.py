@@ -1,4 +1,4 @@
-"""Lists and ends the TCP sockets of a network namespace. See sock_diag(7). Raises OSError throughout."""
+"""Lists the TCP sockets of a network namespace. See sock_diag(7). Raises OSError throughout."""
 
 import errno
 import socket
@@ -7,19 +7,19 @@ from collections.abc import Iterable, Iterator
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final, NamedTuple
 
-from faultlab_chaos.netlink import Message, Netlink, attributes_of
+from faultlab_chaos.netlink import Netlink, attributes_of
 
 SOCK_DIAG: Final = 4
 """The protocol of the `Netlink` that these functions take."""
 ESTABLISHED, SYN_SENT, LISTEN = 1, 2, 10
 
-_BY_FAMILY, _DESTROY = 20, 21
-_TCP_INFO, _SOCKET_OPTIONS, _TRANSPARENT = 2, 22, 0x20
+_BY_FAMILY: Final = 20
+_TCP_INFO, _V6_ONLY, _SOCKET_OPTIONS, _TRANSPARENT = 2, 11, 22, 0x20
 _GONE: Final = (errno.ENOENT, errno.ESTALE)
 _REQUEST: Final = struct.Struct("=BBBxI48s")
 """`inet_diag_req_v2`: family, protocol, extensions, states, and the socket's id."""
-_ENTRY: Final = struct.Struct("=BB2x48s4xII8x")
-"""`inet_diag_msg`: family, state, the socket's id, and the lengths of its two queues."""
+_ENTRY: Final = struct.Struct("=BB2x48s4xII4xI")
+"""`inet_diag_msg`: family, state, the socket's id, the lengths of its two queues, and its inode."""
 _ID: Final = struct.Struct("!HH16s16s12x")
 """`inet_diag_sockid`: the own and the peer's port, then their addresses."""
 
@@ -38,10 +38,21 @@ class TcpSocket(NamedTuple):
     is_transparent: bool
     tcp_info: bytes
     """May be empty while the connection is being made."""
+    inode: int = 0
+    """0 until a process has accepted the connection."""
+    is_v6_only: bool = False
+    """Known only for listeners."""
 
     @property
     def peer(self) -> IPv4Address | IPv6Address:
-        address = ip_address(self.peer_address[:4] if self.family == socket.AF_INET else self.peer_address)
+        return self._decode(self.peer_address)
+
+    @property
+    def own(self) -> IPv4Address | IPv6Address:
+        return self._decode(self.own_address)
+
+    def _decode(self, packed: bytes) -> IPv4Address | IPv6Address:
+        address = ip_address(packed[:4] if self.family == socket.AF_INET else packed)
         mapped = address.ipv4_mapped if isinstance(address, IPv6Address) else None
         return mapped or address
 
@@ -63,27 +74,26 @@ def look_again(netlink: Netlink, earlier: TcpSocket) -> TcpSocket | None:
         raise
 
 
-def destroy(netlink: Netlink, target: TcpSocket) -> bool:
-    """Resets the connection. Returns False if it was gone already."""
-    try:
-        netlink.request([Message(_DESTROY, _request(target.family, target.id))])
-    except OSError as error:
-        if error.errno in _GONE:
-            return False
-        raise
-    return True
-
-
 def _request(family: int, socket_id: bytes, states: int = 0) -> bytes:
     return _REQUEST.pack(family, socket.IPPROTO_TCP, 1 << (_TCP_INFO - 1), states, socket_id)
 
 
 def _parse(entry: bytes) -> TcpSocket:
-    family, state, socket_id, unread, unsent = _ENTRY.unpack_from(entry)
+    family, state, socket_id, unread, unsent, inode = _ENTRY.unpack_from(entry)
     own_port, peer_port, own, peer = _ID.unpack(socket_id)
     attributes = dict(attributes_of(entry[_ENTRY.size :]))
-    is_transparent = bool(attributes.get(_SOCKET_OPTIONS, b"\0")[0] & _TRANSPARENT)
-    info = attributes.get(_TCP_INFO, b"")
     return TcpSocket(
-        family, state, socket_id, own_port, peer_port, own, peer, unread, unsent, is_transparent, info
+        family,
+        state,
+        socket_id,
+        own_port,
+        peer_port,
+        own,
+        peer,
+        unread,
+        unsent,
+        is_transparent=bool(attributes.get(_SOCKET_OPTIONS, b"\0")[0] & _TRANSPARENT),
+        tcp_info=attributes.get(_TCP_INFO, b""),
+        inode=inode,
+        is_v6_only=bool(attributes.get(_V6_ONLY, b"\0")[0]),
     )

@@ -26,6 +26,7 @@ from faultlab_chaos.contract.wire import HttpInjection, RelayedPod
 from faultlab_chaos.injectors.http.diversion import Diversion, table_names
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 
+from tests.support.kernel import skip_without_shaping
 from tests.support.polling import until
 from tests.unit.chaos.pod_lab import Node, Pod
 
@@ -82,6 +83,15 @@ class Lab:
         (source or self.caller).inside(connection.connect)
         return self.stack.enter_context(closing(connection))
 
+    def is_refused(self, source: Pod | None = None, address: str = "") -> bool:
+        try:
+            self.connect(source, address).close()
+        except ConnectionRefusedError:
+            return True
+        except ConnectionResetError:
+            pass  # The relay has accepted the connection, and found no server.
+        return False
+
     def fault(self, name="f", *, status=503, lease_ms=60_000, with_loopback=True, match=None, **fields):
         rule = HttpRule(name, HttpEffects(status_code=status), match or HttpMatch())
         return HttpInjection(name, lease_ms, (RelayedPod(self.pod.ref, PORT, with_loopback),), rule, **fields)
@@ -135,7 +145,7 @@ def answer(connection: http.client.HTTPConnection) -> int:
 
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    node = Node(tmp_path_factory.mktemp("node"))
+    node = Node(tmp_path_factory.mktemp("node"), "tests.unit.chaos.limited_kernel")
     try:
         node.add_pods(3)
         yield node
@@ -212,13 +222,66 @@ async def test_a_server_that_is_down_refuses_through_the_relay_and_is_hit_after_
     assert get(lab.connect()) == 503
     lab.server.shutdown()
     lab.server.socket.close()
-    with pytest.raises(ConnectionRefusedError):
-        lab.connect()
+    await until(lab.is_refused, "callers are refused")
     lab.pod.write_state(init_process_pid=2**22 + 1)  # The container is being restarted.
     assert [state.applied for state in await lab.node.put(OWNER, lab.fault())] == [True]
     lab.pod.write_state()
     lab.start_server()
+    await until(lambda: not lab.is_refused(), "callers are admitted")
     assert get(lab.connect()) == 503
+    assert lab.caller.address not in lab.server.callers
+
+
+async def test_a_restarted_server_refuses_until_the_agent_sees_it_or_has_been_silent_for_too_long(
+    lab: Lab,
+) -> None:
+    port = PORT + 1
+
+    def connects(address: str) -> bool:
+        try:
+            lab.caller.inside(lambda: socket.create_connection((address, port), TIMEOUT_S)).close()
+        except ConnectionRefusedError:
+            return False
+        return True
+
+    with (
+        closing(lab.pod.inside(lambda: Diversion(port, with_loopback=True))) as diversion,
+        lab.pod.inside(
+            lambda: socket.create_server(("::", port), family=socket.AF_INET6, dualstack_ipv6=True)
+        ),
+    ):
+        for address in (lab.pod.address, lab.pod.ipv6):
+            assert connects(address)
+
+        def refuses_after_a_renewal() -> bool:
+            diversion.renew(60_000, (), ())
+            return not connects(lab.pod.address) and not connects(lab.pod.ipv6)
+
+        await until(refuses_after_a_renewal, "both families are refused")
+        await until(lambda: connects(lab.pod.address), "the refusal ends long before the lease")
+
+
+@pytest.mark.parametrize(
+    ("bound", "served"),
+    [
+        ("127.0.0.1", {"127.0.0.1"}),
+        ("0.0.0.0", {"127.0.0.1", "127.0.0.2"}),
+        ("::", {"::1"}),
+        ("::1", {"::1"}),
+    ],
+)
+async def test_only_the_addresses_on_which_the_server_listens_are_diverted(lab: Lab, bound, served) -> None:
+    """A client that tries both addresses of `localhost` relies on the refusal."""
+    lab.server.shutdown()
+    lab.server.socket.close()
+    family = socket.AF_INET6 if ":" in bound else socket.AF_INET
+    with lab.pod.inside(lambda: socket.create_server((bound, PORT), family=family)):
+        await lab.inject(lab.fault())
+        for address in ("127.0.0.1", "127.0.0.2", "::1"):
+            if address in served:
+                assert get(lab.connect(lab.pod, address)) == 503
+            else:
+                assert lab.is_refused(lab.pod, address), address
 
 
 async def test_faults_share_a_relay_whose_connections_outlast_them(lab: Lab) -> None:
@@ -252,6 +315,7 @@ async def test_the_meter_and_a_network_fault_see_the_callers_packets_through_the
     (reading,) = (await lab.node.ask(MeterReadings, "POST", "/v1/meter", read)).pods.values()
     assert [(flow.peer, flow.port) for flow in reading.flows] == [(lab.caller.address, PORT)]
 
+    skip_without_shaping()
     shaped = (wire.ShapedPod(lab.pod.ref, ((lab.caller.address,),)),)
     await lab.inject(fault, wire.NetworkInjection("slow", 60_000, shaped, (Delay(100, 0, 1),)))
     connection, began = lab.connect(), time.monotonic()

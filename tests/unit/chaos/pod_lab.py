@@ -165,7 +165,8 @@ def add_addresses(route: IPRoute, link: int, ipv4: str, ipv6: str) -> None:
 class Node:
     """The bridge, the pods and the agent, with a client of it."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, agent_module: str = "faultlab_chaos.main") -> None:
+        self._agent_module = agent_module
         self.roots = directory / "containers"
         self.roots.mkdir()
         self.key_file = directory / "key"
@@ -223,7 +224,7 @@ class Node:
         return resident_kb, len(os.listdir(f"/proc/{self.agent.pid}/fd"))
 
     def _spawn_agent(self) -> None:
-        command = [sys.executable, "-m", "faultlab_chaos.main", "--key-file", str(self.key_file)]
+        command = [sys.executable, "-m", self._agent_module, "--key-file", str(self.key_file)]
         command += ["--listen", "127.0.0.1:7010", "--runtime-root", str(self.roots), *self._options]
         self.agent = subprocess.Popen(command)
 

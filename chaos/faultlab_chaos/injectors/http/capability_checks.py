@@ -5,16 +5,18 @@ No relay is started for it: the kernel is what differs between nodes, and every 
 
 import select
 import socket
+import subprocess
 from contextlib import closing
 from typing import Final
 
 from pyroute2 import IPRoute
 
 from faultlab_chaos.errors import KernelRefused
-from faultlab_chaos.injectors.contract import CapabilityCheck
+from faultlab_chaos.injectors.contract import ALLOW_PTRACE, CapabilityCheck
 from faultlab_chaos.injectors.http.direct import GRACE_S, DirectConnections
 from faultlab_chaos.injectors.http.diversion import Diversion
 from faultlab_chaos.injectors.subject import LEASE_MS, TIMEOUT_S
+from faultlab_chaos.kernel_modules import HTTP_MODULES
 
 
 def _server() -> socket.socket:
@@ -24,34 +26,40 @@ def _server() -> socket.socket:
 
 
 def _divert() -> None:
-    with _server() as server, closing(Diversion(server.getsockname()[1], with_loopback=True)) as diversion:
-        diversion.renew(LEASE_MS, ())
-        with (
-            socket.create_connection(server.getsockname(), TIMEOUT_S),
-            select.epoll() as waiting,
-            closing(DirectConnections(server.getsockname()[1], with_loopback=True)) as direct,
-        ):
+    with (
+        _server() as server,
+        closing(Diversion(server.getsockname()[1], with_loopback=True)) as diversion,
+        closing(DirectConnections(server.getsockname()[1], with_loopback=True)) as direct,
+    ):
+        try:
+            listeners = direct.find_listeners()
+        except OSError as error:
+            raise KernelRefused(
+                f"cannot list connections: {error.strerror}; the node needs the module tcp_diag"
+            ) from error
+        diversion.renew(LEASE_MS, listeners, ())
+        with socket.create_connection(server.getsockname(), TIMEOUT_S), select.epoll() as waiting:
             waiting.register(server, select.EPOLLIN)
             waiting.register(diversion.listeners[0], select.EPOLLIN)
             if [ready for ready, _ in waiting.poll(TIMEOUT_S)] != [diversion.listeners[0].fileno()]:
                 raise KernelRefused("the kernel accepted the fault, but a connection went around it")
-            try:
-                direct.begin(0)
-            except OSError as error:
-                raise KernelRefused(
-                    f"cannot list connections: {error.strerror}; the node needs the module tcp_diag"
-                ) from error
 
 
 def _end_connection() -> None:
     with (
         _server() as server,
         socket.create_connection(server.getsockname(), TIMEOUT_S),
-        server.accept()[0],
         closing(DirectConnections(server.getsockname()[1], with_loopback=True)) as direct,
     ):
-        direct.begin(0)
-        direct.update(GRACE_S, end=True)
+        # Another process has to hold the connection, because the agent may always copy its own descriptors.
+        with server.accept()[0] as accepted:
+            holder = subprocess.Popen(["sleep", str(int(TIMEOUT_S))], stdin=accepted)
+        with holder:
+            try:
+                direct.begin(0)
+                direct.update(GRACE_S, end=True)
+            finally:
+                holder.kill()
         if not direct.ended:
             raise KernelRefused("an open connection was not found: write openConnections: keep")
 
@@ -60,11 +68,12 @@ CHECKS: Final = {
     "http": CapabilityCheck(
         "HttpFault: lead a pod's new connections through a relay",
         _divert,
-        "use Linux 5.12 or later, and on the node run `modprobe -a nf_tables nft_socket nft_tproxy tcp_diag`",
+        f"use Linux 5.12 or later, and on the node run `modprobe -a {' '.join(HTTP_MODULES)}`",
+        HTTP_MODULES,
     ),
     "endConnections": CapabilityCheck(
         "HttpFault: end the connections that are older",
         _end_connection,
-        "use a kernel with CONFIG_INET_DIAG_DESTROY, or write openConnections: keep",
+        f"{ALLOW_PTRACE}; or write openConnections: keep",
     ),
 }

@@ -1,21 +1,28 @@
 """Finds, measures and ends the connections that a server holds without the relay. See sock_diag(7)."""
 
+import os
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv6Address
 from typing import Final, NamedTuple
 
 from faultlab_chaos import sock_diag
 from faultlab_chaos.contract.traffic import is_probe_port
 from faultlab_chaos.errors import KernelRefused
+from faultlab_chaos.injectors.contract import ALLOW_PTRACE
+from faultlab_chaos.injectors.http.disconnect import Descriptor, disconnect, find_descriptors
 from faultlab_chaos.netlink import Netlink
 from faultlab_chaos.sock_diag import ESTABLISHED, LISTEN, SOCK_DIAG, TcpSocket
 
 GRACE_S: Final = 1.0
 """How long a connection that is in use may take to become idle. Then it is ended all the same."""
+MAX_SEARCH_S: Final = 5.0
+"""How long the agent looks for the process that holds a connection before it refuses the fault."""
 _QUIET_MS: Final = 50
 """After this much silence, an answer is taken to be complete."""
 _QUIET_IF_UNSURE_MS: Final = 500
+_KEEP: Final = "write openConnections: keep to leave older connections alone"
 
 _INFO: Final = struct.Struct("=44xI4xI64xQQ")
 """Of `tcp_info`: the milliseconds since data was last sent and received, and the bytes of each direction."""
@@ -32,6 +39,8 @@ class _Connection(NamedTuple):
 class _Known:
     since_s: float
     received_bytes: int
+    unowned_since_s: float | None = None
+    """When the search for its process first failed."""
 
 
 class DirectConnections:
@@ -50,11 +59,22 @@ class DirectConnections:
         self._port = port
         self._with_loopback = with_loopback
         self._known: dict[bytes, _Known] = {}
+        self._network_inode = os.stat("/proc/thread-self/ns/net").st_ino
         self._netlink = Netlink(SOCK_DIAG)
 
     @property
     def open(self) -> int:
         return len(self._known)
+
+    def find_listeners(self) -> set[IPv4Address | IPv6Address]:
+        """Returns the addresses on which a server listens now, with 0.0.0.0 and :: for all of a family."""
+        addresses = set()
+        for listener in sock_diag.tcp_sockets(self._netlink, (LISTEN,), self._port):
+            addresses.add(listener.own)
+            if listener.own.is_unspecified and not listener.is_v6_only:
+                addresses.add(IPv4Address(0))
+            self.listening = True
+        return addresses
 
     def begin(self, now_s: float) -> None:
         """Notes the connections that are open now. Call it before the first one is diverted."""
@@ -62,53 +82,67 @@ class DirectConnections:
         self._known = {each.socket.id: _Known(now_s, each.received_bytes) for each in found}
 
     def update(self, now_s: float, *, end: bool) -> None:
-        """Counts what the connections have carried. With `end`, it ends those that are idle or overdue."""
+        """Counts what the connections have carried. With `end`, it ends those that are idle or overdue.
+
+        Raises KernelRefused if a connection cannot be ended.
+        """
         earlier, self._known = self._known, {}
-        for listed in list(self._connections()):
-            if listed.is_local and listed.socket.id not in earlier:
+        due = []
+        for connection in self._connections():
+            if connection.is_local and connection.socket.id not in earlier:
                 continue
-            known = earlier.get(listed.socket.id) or _Known(now_s, 0)
-            is_overdue = now_s - known.since_s >= GRACE_S
-            # A request may have arrived since the list was made, above all on a busy machine.
-            current = self._look_again(listed) if end and (listed.is_idle or is_overdue) else listed
-            received_bytes = (current or listed).received_bytes
-            self.bypassed_bytes += received_bytes - known.received_bytes
-            known.received_bytes = received_bytes
-            if current is None:
-                continue
-            if end and (current.is_idle or is_overdue):
-                self._end(current)
-            else:
-                self._known[current.socket.id] = known
+            known = self._known[connection.socket.id] = earlier.get(connection.socket.id) or _Known(now_s, 0)
+            self._count(connection, known)
+            # A connection that the server has not accepted yet has no descriptor, and has to wait.
+            if end and connection.socket.inode and _is_due(connection, known, now_s):
+                due.append(connection.socket)
+        descriptors = find_descriptors([tcp_socket.inode for tcp_socket in due], self._network_inode)
+        for tcp_socket in due:
+            self._end_if_due(tcp_socket, descriptors.get(tcp_socket.inode), now_s)
 
     def close(self) -> None:
         self._netlink.close()
 
-    def _look_again(self, connection: _Connection) -> _Connection | None:
-        """None if it has just been closed."""
-        now = sock_diag.look_again(self._netlink, connection.socket)
-        return _connection(now) if now is not None and now.state == ESTABLISHED else None
+    def _count(self, connection: _Connection, known: _Known) -> None:
+        self.bypassed_bytes += connection.received_bytes - known.received_bytes
+        known.received_bytes = connection.received_bytes
 
-    def _end(self, connection: _Connection) -> None:
+    def _end_if_due(self, listed: TcpSocket, descriptor: Descriptor | None, now_s: float) -> None:
+        # A request may have arrived since the list was made, above all on a busy machine.
+        current = sock_diag.look_again(self._netlink, listed)
+        if current is None or current.state != ESTABLISHED:
+            del self._known[listed.id]
+            return
+        connection, known = _connection(current), self._known[listed.id]
+        self._count(connection, known)
+        if not _is_due(connection, known, now_s):
+            return
         try:
-            if not sock_diag.destroy(self._netlink, connection.socket):
-                return
+            is_ended = descriptor is not None and disconnect(descriptor)
         except OSError as error:
+            advice = f"{ALLOW_PTRACE}, or {_KEEP}" if isinstance(error, PermissionError) else _KEEP
+            raise KernelRefused(f"cannot end an older connection ({error.strerror}): {advice}") from error
+        if is_ended:
+            del self._known[listed.id]
+            self.ended += 1
+            self.ended_in_use += not connection.is_idle
+        elif known.unowned_since_s is None:
+            known.unowned_since_s = now_s  # The server may be passing it to another process.
+        elif now_s - known.unowned_since_s >= MAX_SEARCH_S:
             raise KernelRefused(
-                f"cannot end open connections ({error.strerror}): the kernel needs CONFIG_INET_DIAG_DESTROY; "
-                "write openConnections: keep to leave them alone"
-            ) from error
-        self.ended += 1
-        self.ended_in_use += not connection.is_idle
+                f"cannot end an older connection, as no process that the agent may inspect holds it: {_KEEP}"
+            )
 
     def _connections(self) -> Iterator[_Connection]:
-        for each in sock_diag.tcp_sockets(self._netlink, (ESTABLISHED, LISTEN), self._port):
-            if each.state == LISTEN:
-                self.listening = True
-            elif not each.is_transparent:  # Those are the relay's.
-                connection = _connection(each)
-                if connection.received_bytes or not is_probe_port(each.peer_port):
+        for tcp_socket in sock_diag.tcp_sockets(self._netlink, (ESTABLISHED,), self._port):
+            if not tcp_socket.is_transparent:  # Those are the relay's.
+                connection = _connection(tcp_socket)
+                if connection.received_bytes or not is_probe_port(tcp_socket.peer_port):
                     yield connection
+
+
+def _is_due(connection: _Connection, known: _Known, now_s: float) -> bool:
+    return connection.is_idle or now_s - known.since_s >= GRACE_S
 
 
 def _connection(found: TcpSocket) -> _Connection:

@@ -2,20 +2,27 @@
 
     table inet faultlab-http-XXXXXX {
         flags owner
-        set leased, loads4, loads6 { flags timeout }
+        set leased, closed, loads4, loads6, listeners4, listeners6 { flags timeout }
         chain divert {
             type filter hook prerouting priority 0
             iif lo ip ttl 251 accept                      # the relay's own; or all of lo, if that is spared
             ip saddr @loads4 tcp sport 61000-61999 accept # the load's probe of new connections
-            tcp dport @leased tcp flags syn / syn,ack socket exists tproxy to 127.0.0.1:RELAY
-        }                                                 # and the same for IPv6
+            tcp dport @leased tcp flags syn / syn,ack ip daddr @listeners4 tproxy to 127.0.0.1:RELAY
+        }                                                 # likewise if 0.0.0.0 is in the set, and for IPv6
+        chain refuse {
+            type filter hook input priority 0             # after the same two exceptions:
+            tcp dport @closed tcp flags syn / syn,ack reject with tcp reset
+        }
     }
 
 Only the first packet of a connection is diverted, and nothing is translated or tracked. So connections that
-the server holds pass untouched, and those that the relay holds outlast the table. Without a server that
-listens, `socket` does not match, and the caller is refused as usual.
+the server holds pass untouched, and those that the relay holds outlast the table.
 
-It fails open three times over: the table ends with the agent, the port leaves the set with its lease, and
+The agent keeps the server's addresses in `listeners`, because the kernels of WSL 2 and Docker Desktop lack
+the `socket` match. While nothing listens, the port is `closed`: a restarted server then refuses callers until
+the agent has seen it, so no connection gets past the relay.
+
+It fails open three times over: the table ends with the agent, the elements time out with the lease, and
 `tproxy` does not match once the relay's listener is gone.
 """
 
@@ -25,7 +32,7 @@ import socket
 import struct
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import closing, suppress
-from ipaddress import ip_address
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final, NamedTuple
 
 from faultlab_chaos import nft_encoding as nft
@@ -44,12 +51,14 @@ from faultlab_chaos.netlink import (
 )
 
 NAME_PREFIX: Final = "faultlab-http-"
-_CHAIN, _LEASED = "divert", "leased"
-_INET, _PREROUTING = 1, 0
+_MAX_CLOSED_MS: Final = 1000
+"""How long a stopped agent can keep callers away from a restarted server."""
+_LEASED, _CLOSED = "leased", "closed"
+_INET, _PREROUTING, _INPUT = 1, 0, 1
 _META_IIF, _META_NFPROTO, _META_L4PROTO = 4, 15, 16
 _PORT_TYPE: Final = 13
 _SECOND_REGISTER: Final = 2
-_SOCKET_TRANSPARENT: Final = 0
+_REJECT_WITH_TCP_RESET: Final = 1
 _LOOPBACK_INDEX: Final = 1
 _TCP_FLAGS_OFFSET, _SYN, _SYN_AND_ACK = 13, b"\x02", b"\x12"
 _BACKLOG: Final = 4096
@@ -65,10 +74,11 @@ class _Family(NamedTuple):
     address_length: int
     address_type: int
     loads_set: str
+    listeners_set: str
 
 
-_IPV4: Final = _Family(socket.AF_INET, "127.0.0.1", (socket.SOL_IP, 19), 8, 12, 4, 7, "loads4")
-_IPV6: Final = _Family(socket.AF_INET6, "::1", (socket.IPPROTO_IPV6, 75), 7, 8, 16, 8, "loads6")
+_IPV4: Final = _Family(socket.AF_INET, "127.0.0.1", (socket.SOL_IP, 19), 8, 12, 4, 7, "loads4", "listeners4")
+_IPV6: Final = _Family(socket.AF_INET6, "::1", (socket.IPPROTO_IPV6, 75), 7, 8, 16, 8, "loads6", "listeners6")
 
 
 class Diversion:
@@ -89,15 +99,23 @@ class Diversion:
             self.close()
             raise _refused(error) from error
 
-    def renew(self, lease_ms: int, loads: Collection[str]) -> None:
-        """Diverts for this long from now. The probes from the addresses in `loads` are spared."""
-        keys = {_LEASED: [self._port.to_bytes(2)]}
-        packed = [ip_address(address).packed for address in loads]
+    def renew(
+        self, lease_ms: int, listeners: Collection[IPv4Address | IPv6Address], loads: Collection[str]
+    ) -> None:
+        """Diverts the connections to the server's `listeners` for this long from now.
+
+        The probes from the addresses in `loads` are spared.
+        """
+        port = self._port.to_bytes(2)
+        keys = {_LEASED: [port], _CLOSED: [] if listeners else [port]}
+        load_addresses = [ip_address(load) for load in loads]
         for family in (_IPV4, _IPV6):
-            keys[family.loads_set] = [key for key in packed if len(key) == family.address_length]
-        timeout = attribute(4, max(lease_ms, 1).to_bytes(8))  # To the kernel, 0 means forever.
+            keys[family.loads_set] = _pack(family, load_addresses)
+            keys[family.listeners_set] = _pack(family, listeners)
         messages = []
         for name, own in keys.items():
+            timeout_ms = min(lease_ms, _MAX_CLOSED_MS) if name == _CLOSED else lease_ms
+            timeout = attribute(4, max(timeout_ms, 1).to_bytes(8))  # To the kernel, 0 means forever.
             messages.append(self._message(nft.DELETE_ELEMENTS, attribute(2, name), flags=0))
             if own:
                 elements = nested(3, *(nested(1, nft.value(1, key), timeout) for key in own))
@@ -129,17 +147,26 @@ class Diversion:
 
     def _table(self, ports: Mapping[_Family, int], with_loopback: bool) -> Iterator[Message]:
         yield self._message(nft.NEW_TABLE, nft.number(2, nft.TABLE_OWNER))
-        sets = [(each.loads_set, each.address_type, each.address_length) for each in (_IPV4, _IPV6)]
-        for name, key_type, length in (*sets, (_LEASED, _PORT_TYPE, 2)):
-            key = nft.number(4, key_type), nft.number(5, length), nft.number(10, length)
+        sets = [(_LEASED, _PORT_TYPE, 2), (_CLOSED, _PORT_TYPE, 2)]
+        for family in (_IPV4, _IPV6):
+            sets.append((family.loads_set, family.address_type, family.address_length))
+            sets.append((family.listeners_set, family.address_type, family.address_length))
+        for identifier, (name, key_type, length) in enumerate(sets):
+            key = nft.number(4, key_type), nft.number(5, length), nft.number(10, identifier)
             yield self._message(nft.NEW_SET, attribute(2, name), nft.number(3, nft.SET_TIMEOUT), *key)
-        hook = nested(4, nft.number(1, _PREROUTING), nft.number(2, 0))
-        yield self._message(nft.NEW_CHAIN, attribute(3, _CHAIN), hook, attribute(7, "filter"))
+        divert, refuse = [], []
         for family, port in ports.items():
-            for rule in _rules(family, port, with_loopback):
-                yield self._message(
-                    nft.NEW_RULE, attribute(2, _CHAIN), nested(4, rule), flags=CREATE | APPEND
-                )
+            exceptions = _build_exceptions(family, with_loopback)
+            divert += [*exceptions, *_build_diversions(family, port)]
+            refuse += [*exceptions, _build_refusal(family)]
+        yield from self._chain("divert", _PREROUTING, divert)
+        yield from self._chain("refuse", _INPUT, refuse)
+
+    def _chain(self, name: str, hook: int, rules: list[bytes]) -> Iterator[Message]:
+        attached = nested(4, nft.number(1, hook), nft.number(2, 0))
+        yield self._message(nft.NEW_CHAIN, attribute(3, name), attached, attribute(7, "filter"))
+        for rule in rules:
+            yield self._message(nft.NEW_RULE, attribute(2, name), nested(4, rule), flags=CREATE | APPEND)
 
     def _message(self, kind: int, *attributes: bytes, flags: int = CREATE) -> Message:
         return nft.message(_INET, kind, self.name, *attributes, flags=flags)
@@ -153,10 +180,11 @@ def table_names() -> list[str]:
     return [name for name in names if name.startswith(NAME_PREFIX)]
 
 
-def _rules(family: _Family, relay_port: int, with_loopback: bool) -> list[bytes]:
-    tcp = nft.meta(_META_NFPROTO) + nft.compare(bytes([family.number]))
-    tcp += nft.meta(_META_L4PROTO) + nft.compare(bytes([socket.IPPROTO_TCP]))
+def _pack(family: _Family, addresses: Collection[IPv4Address | IPv6Address]) -> list[bytes]:
+    return [address.packed for address in addresses if len(address.packed) == family.address_length]
 
+
+def _build_exceptions(family: _Family, with_loopback: bool) -> list[bytes]:
     spared = nft.meta(_META_IIF) + nft.compare(struct.pack("=I", _LOOPBACK_INDEX))
     if with_loopback:
         spared += nft.load(nft.NETWORK_HEADER, family.hop_limit_offset, 1)
@@ -167,17 +195,37 @@ def _rules(family: _Family, relay_port: int, with_loopback: bool) -> list[bytes]
     probe += nft.compare(LOAD_PROBE_PORTS[-1].to_bytes(2), nft.AT_MOST)
     probe += nft.load(nft.NETWORK_HEADER, family.source_offset, family.address_length)
     probe += nft.look_up(family.loads_set)
+    return [_match_tcp(family) + match + nft.accept() for match in (spared, probe)]
 
-    opening = nft.load(nft.TRANSPORT_HEADER, _TCP_FLAGS_OFFSET, 1) + _mask(_SYN_AND_ACK) + nft.compare(_SYN)
-    opening += nft.load(nft.TRANSPORT_HEADER, 2, 2) + nft.look_up(_LEASED)
-    # The value is not compared: the expression itself ends the rule if the packet has no socket.
-    opening += nft.expression("socket", nft.number(1, _SOCKET_TRANSPARENT), nft.number(2, nft.REGISTER))
+
+def _build_diversions(family: _Family, relay_port: int) -> list[bytes]:
+    length = family.address_length
+    destination = nft.load(nft.NETWORK_HEADER, family.source_offset + length, length)
+    wildcard = nft.immediate(bytes(length))
 
     divert = nft.immediate(socket.inet_pton(family.number, family.loopback))
     divert += nft.immediate(relay_port.to_bytes(2), _SECOND_REGISTER)
     registers = nft.number(2, nft.REGISTER), nft.number(3, _SECOND_REGISTER)
     divert += nft.expression("tproxy", nft.number(1, family.number), *registers)
-    return [tcp + spared + nft.accept(), tcp + probe + nft.accept(), tcp + opening + divert + nft.accept()]
+    return [
+        _match_syn(family, _LEASED) + address + nft.look_up(family.listeners_set) + divert + nft.accept()
+        for address in (wildcard, destination)
+    ]
+
+
+def _build_refusal(family: _Family) -> bytes:
+    return _match_syn(family, _CLOSED) + nft.expression("reject", nft.number(1, _REJECT_WITH_TCP_RESET))
+
+
+def _match_tcp(family: _Family) -> bytes:
+    match = nft.meta(_META_NFPROTO) + nft.compare(bytes([family.number]))
+    return match + nft.meta(_META_L4PROTO) + nft.compare(bytes([socket.IPPROTO_TCP]))
+
+
+def _match_syn(family: _Family, ports_set: str) -> bytes:
+    """Matches the first packet of a connection to a port in the set."""
+    syn = nft.load(nft.TRANSPORT_HEADER, _TCP_FLAGS_OFFSET, 1) + _mask(_SYN_AND_ACK) + nft.compare(_SYN)
+    return _match_tcp(family) + syn + nft.load(nft.TRANSPORT_HEADER, 2, 2) + nft.look_up(ports_set)
 
 
 def _mask(bits: bytes) -> bytes:
@@ -187,7 +235,7 @@ def _mask(bits: bytes) -> bytes:
 
 
 def _refused(error: OSError) -> KernelRefused:
-    advice = "the node needs Linux 5.12 or later with the modules nf_tables, nft_socket and nft_tproxy"
+    advice = "the node needs Linux 5.12 or later with the modules nf_tables, nft_tproxy and nft_reject_inet"
     if error.errno == errno.EPERM:
         advice = "the agent needs CAP_NET_ADMIN in the pod's network (a privileged container)"
     return KernelRefused(f"cannot divert the pod's connections: {error.strerror}; {advice}", error.errno or 0)

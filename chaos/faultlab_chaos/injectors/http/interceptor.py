@@ -11,7 +11,7 @@ import zlib
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
-from ipaddress import ip_address
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -33,8 +33,8 @@ STARTING: Final = "its relay is still starting"
 _START_TIMEOUT_S: Final = 60.0
 _ANSWER_TIMEOUT_S: Final = 0.5
 _TICK_S: Final = 0.25
-_ENDING_TICK_S: Final = 0.025
-"""While older connections are being ended, to catch each between two requests."""
+_FAST_TICK_S: Final = 0.025
+"""To catch each older connection between two requests, and to notice soon that a server listens again."""
 _WATCH_EVERY_S: Final = 1.0
 """How often direct connections are looked for while there are none. The kernel walks all sockets for it."""
 
@@ -188,12 +188,13 @@ class Interceptor:
             rules = tuple(self._rule(lease, accounts[key]) for key, lease in leases.items())
             self._counts = _ask(parts.relay, messages.Request(leases=rules))
             ends = any(lease.injection.ends_connections for lease in leases.values())
+            listeners = parts.direct.find_listeners()
             if leases:
-                self._divert(parts, leases, ends)
+                self._divert(parts, leases, listeners, ends)
             self._publish(accounts, asked, parts.direct)
             if not leases:
                 return
-            pause_s = _ENDING_TICK_S if ends and parts.direct.open else _TICK_S
+            pause_s = _FAST_TICK_S if not listeners or (ends and parts.direct.open) else _TICK_S
 
     def _next_leases(self, pause_s: float) -> tuple[dict[LeaseKey, Lease], int]:
         """Waits for a change. Returns the leases that have not run out, and the number of the change."""
@@ -210,12 +211,19 @@ class Interceptor:
         seed = rule.seed + zlib.crc32(self._target.pod.name.encode())
         return messages.Lease(replace(rule, id=str(account.series), seed=seed), lease.until_s)
 
-    def _divert(self, parts: _Parts, leases: Mapping[LeaseKey, Lease], ends: bool) -> None:
+    def _divert(
+        self,
+        parts: _Parts,
+        leases: Mapping[LeaseKey, Lease],
+        listeners: set[IPv4Address | IPv6Address],
+        ends: bool,
+    ) -> None:
         now_s = time.monotonic()
         lease_ms = int((max(lease.until_s for lease in leases.values()) - now_s) * 1000)
         if self._is_starting:
             parts.direct.begin(now_s)
-        parts.diversion.renew(lease_ms, {each for lease in leases.values() for each in lease.injection.loads})
+        loads = {load for lease in leases.values() for load in lease.injection.loads}
+        parts.diversion.renew(lease_ms, listeners, loads)
         if parts.direct.open or now_s >= self._next_watch_s:
             parts.direct.update(now_s, end=ends)
             self._next_watch_s = now_s + _WATCH_EVERY_S

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from faultlab_operator.faults.contract import FaultKind, Variant, Verb
+from faultlab_operator.faults.contract import FaultKind, Verb
 from faultlab_operator.faults.http.preparation import plan_relays
 from faultlab_operator.faults.http.proof import measure, prove
 from faultlab_operator.faults.http.resource import HttpFault
@@ -14,11 +14,6 @@ FAULT: Final = FaultKind(
     verb=Verb("spoil requests to", "spoils requests to", "spoiled requests to"),
     verb_for=verb_for,
     needs="http",
-    variants=(
-        Variant[HttpFault](
-            "openConnections: end", ("endConnections",), lambda fault: fault.spec.open_connections == "end"
-        ),
-    ),
     choose=choose,
     touches=touches,
     injections=injections,

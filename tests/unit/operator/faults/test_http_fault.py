@@ -198,15 +198,12 @@ async def test_a_caller_that_comes_later_is_affected_too(loop_clock: Any) -> Non
         await until(lambda: callers() == [(lab.agents.addresses["web-b"],)])
 
 
-@pytest.mark.parametrize(("open_connections", "state"), [("end", "Refused"), ("keep", "Active")])
-async def test_a_node_that_cannot_end_connections_can_still_keep_them(
-    open_connections: str, state: str
-) -> None:
+async def test_a_node_that_cannot_end_connections_is_not_refused_before_it_has_any() -> None:
     lab = relay_lab()
     lab.agents.unable = {"endConnections"}
-    key = await applied(lab, openConnections=open_connections)
+    key = await applied(lab, openConnections="end")
     async with driven(lab, key):
-        await until(lambda: lab.status(key).get("state") == state)
+        await until(lambda: lab.status(key).get("state") == "Active")
 
 
 def test_the_value_of_a_header_is_masked_unless_the_header_is_known_to_be_harmless() -> None:

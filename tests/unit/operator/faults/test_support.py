@@ -84,7 +84,6 @@ async def test_equal_nodes_are_shown_once() -> None:
         ("shaping", "NetworkFault"),
         ("egress", "NetworkFault with externalHosts on outgoing packets"),
         ("disk", "DiskFault, StressFault with descriptors"),
-        ("endConnections", "HttpFault with openConnections: end"),
     ],
 )
 async def test_a_missing_capability_is_shown_with_its_faults_and_the_reason_that_a_run_gets(

@@ -1,0 +1,79 @@
+"""Resets a TCP connection of another process, through a copy of that process's descriptor.
+
+`ss --kill` does the same with less work, but needs CONFIG_INET_DIAG_DESTROY, which the kernels of WSL 2,
+Docker Desktop and RHEL lack. A copy needs only the right to trace the process. See pidfd_getfd(2).
+"""
+
+import errno
+import os
+from collections.abc import Collection, Iterator
+from contextlib import ExitStack, suppress
+from typing import NamedTuple
+
+from faultlab_chaos import linux_calls
+
+
+class Descriptor(NamedTuple):
+    """A process's descriptor of the socket with this inode."""
+
+    pid: int
+    number: int
+    inode: int
+
+
+def find_descriptors(inodes: Collection[int], network_inode: int) -> dict[int, Descriptor]:
+    """Returns a descriptor for each of the sockets that a visible process has open, by the socket's inode."""
+    wanted = {f"socket:[{inode}]": inode for inode in inodes}
+    found: dict[int, Descriptor] = {}
+    if not wanted:
+        return found
+    for pid in _list_processes(network_inode):
+        for number, target in _list_descriptors(pid):
+            if inode := wanted.get(target):
+                found[inode] = Descriptor(pid, number, inode)
+        if len(found) == len(wanted):
+            break
+    return found
+
+
+def disconnect(descriptor: Descriptor) -> bool:
+    """Resets the connection at both ends. Returns False if the descriptor has been closed. Raises OSError."""
+    with ExitStack() as stack:
+        try:
+            pidfd = linux_calls.pidfd_open(descriptor.pid)
+            stack.callback(os.close, pidfd)
+            copy = linux_calls.pidfd_getfd(pidfd, descriptor.number)
+        except OSError as error:
+            if error.errno in (errno.ESRCH, errno.EBADF):
+                return False
+            raise
+        stack.callback(os.close, copy)
+        if os.readlink(f"/proc/self/fd/{copy}") != f"socket:[{descriptor.inode}]":
+            return False  # The number has been reused.
+        try:
+            linux_calls.disconnect(copy)
+        except OSError as error:
+            # Linux 6.4, 6.5 and some stable kernels of 2023 refuse while a thread is blocked on the socket.
+            if error.errno != errno.EBUSY:
+                raise
+            linux_calls.shutdown(copy)
+    return True
+
+
+def _list_processes(network_inode: int) -> Iterator[int]:
+    """Yields the processes in this network namespace first, as they nearly always hold its sockets."""
+    others = []
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with suppress(OSError):  # It has ended, or may not be inspected.
+            if os.stat(f"/proc/{pid}/ns/net").st_ino == network_inode:
+                yield pid
+            else:
+                others.append(pid)
+    yield from others
+
+
+def _list_descriptors(pid: int) -> Iterator[tuple[int, str]]:
+    with suppress(OSError):
+        for name in os.listdir(f"/proc/{pid}/fd"):
+            with suppress(FileNotFoundError):
+                yield int(name), os.readlink(f"/proc/{pid}/fd/{name}")
