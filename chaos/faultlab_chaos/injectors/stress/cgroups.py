@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 from faultlab_chaos.agent.cgroups import membership
 from faultlab_chaos.agent.containers import Container
 from faultlab_chaos.errors import KernelRefused
+from faultlab_chaos.tracing.cgroup_namespace import enter_node_cgroup_namespace
 
 MAX_CGROUPS: Final = 4096
 _MEMORY_FILES: Final = (
@@ -41,6 +42,24 @@ class Cgroups:
                 "pods here have no cgroups (the embedded world has none), so no memory limit would hold: "
                 "run memory stress on a Kubernetes cluster"
             )
+
+    def require_reachable(self) -> None:
+        """Raises KernelRefused if no process could be moved into a pod's cgroup.
+
+        It may leave the calling thread in the node's cgroup namespace.
+        """
+        # Under cgroup v1, and in the embedded world, the namespace does not matter.
+        if not (self._root / "cgroup.procs").exists():
+            return
+        if "nsdelegate" not in (self._proc / "self/mounts").read_text():
+            return
+        try:
+            enter_node_cgroup_namespace(self._proc)
+        except OSError as error:
+            raise KernelRefused(
+                f"the agent cannot enter the node's cgroup namespace ({error.strerror}), so it cannot add "
+                "a process to a container's cgroup"
+            ) from error
 
     def own(self, container: Container, controller: str) -> Path | None:
         """Returns the cgroup only if it is named after this container and lists its process."""

@@ -35,6 +35,11 @@ class StressInjector(TracedInjector[StressInjection]):
             "StressFault: take CPU, memory or descriptors from a container", _check_capability, ALLOW_PTRACE
         ),
         "cgroups": CapabilityCheck("StressFault: memory under a limit", Cgroups().require_mounted),
+        "joinCgroups": CapabilityCheck(
+            "StressFault: start competing processes in a container's cgroup",
+            Cgroups().require_reachable,
+            "run the agent in a privileged container with hostPID, or stress the CPU with `percent`",
+        ),
     }
 
     def __init__(

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from faultlab_chaos.linux_calls import P_PIDFD, pidfd_open, pidfd_send_signal
+from faultlab_chaos.tracing.cgroup_namespace import enter_node_cgroup_namespace
 from faultlab_chaos.tracing.effects.base import Effect, Refused
 from faultlab_chaos.tracing.effects.oom_kills import OomKills
 from faultlab_chaos.tracing.processes import CpuMeter, cpu_seconds, status_of
@@ -57,6 +58,8 @@ class _Hogs(Effect):
         if not hog:
             _run_child(worker, wait, work)
         self._hogs[hog] = pidfd_open(hog)
+        with suppress(OSError):  # Only `nsdelegate` demands it, and the write then reports the failure.
+            enter_node_cgroup_namespace()
         try:
             for cgroup in self._cgroups:
                 _write(f"{cgroup}/cgroup.procs", str(hog))

@@ -17,7 +17,10 @@ FAULT: Final = FaultKind(
     verb=Verb("starve", "starves", "starved"),
     needs="stress",
     variants=(
-        Variant[StressFault]("memory", ("cgroups",), lambda fault: bool(fault.spec.memory)),
+        Variant[StressFault](
+            "cpu.cores", ("joinCgroups",), lambda fault: bool(fault.spec.cpu and fault.spec.cpu.cores)
+        ),
+        Variant[StressFault]("memory", ("cgroups", "joinCgroups"), lambda fault: bool(fault.spec.memory)),
         Variant[StressFault]("descriptors", ("disk",), lambda fault: bool(fault.spec.descriptors)),
     ),
     choose=choose,

@@ -3,7 +3,10 @@
 import os
 import shutil
 import signal
+import subprocess
+import sys
 import time
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +15,7 @@ import pytest
 from faultlab_chaos.contract.wire import (
     StressInjection,
 )
+from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.stress.cgroups import Cgroups
 from faultlab_chaos.injectors.stress.injector import StressInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
@@ -19,6 +23,7 @@ from faultlab_chaos.tracing.effects.oom_kills import OomKills
 from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import cpu_seconds
 
+from tests.support.platforms import UNSHARE, require_namespaces
 from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program, until
 
 MIB = 2**20
@@ -190,3 +195,46 @@ def test_new_descriptors_are_refused_and_open_ones_work(node: Node, program: Pro
 @pytest.mark.usefixtures("node")
 def test_the_capability_check_passes() -> None:
     StressInjector.capability_checks["stress"].attempt()
+
+
+SPAWN_HOG = """
+import os
+from faultlab_chaos.tracing.effects import hogs
+
+def report(*_):
+    print(os.path.samefile("/proc/thread-self/ns/cgroup", "/proc/1/ns/cgroup"))
+
+hogs._write = lambda path, _: path.endswith("cgroup.procs") and report()
+effect = hogs.CpuHogs(os.getpid(), ["cgroup"], 0.1)
+report()
+effect.begin()
+effect.end()
+"""
+"""Prints whether it is in the cgroup namespace of PID 1: at first, and when it writes to `cgroup.procs`."""
+
+
+@pytest.mark.slow
+def test_a_hog_is_moved_from_the_nodes_cgroup_namespace_if_the_agent_has_a_private_one() -> None:
+    require_namespaces()
+    node = [*UNSHARE, "--cgroup"]
+    agent = ["sh", "-c", 'unshare --cgroup "$@"; exit', "sh", sys.executable, "-c", SPAWN_HOG]
+    assert subprocess.check_output([*node, *agent], text=True, timeout=60).split() == ["False", "True"]
+
+
+@pytest.mark.parametrize(
+    ("options", "is_private", "is_refused"),
+    [("rw,nsdelegate", True, True), ("rw,nsdelegate", False, False), ("rw", True, False)],
+)
+def test_a_node_says_so_if_its_cgroup_namespace_is_needed_and_cannot_be_entered(
+    tmp_path: Path, options: str, is_private: bool, is_refused: bool
+) -> None:
+    """The namespaces are plain files, which the kernel lets nobody enter."""
+    for name in ("1/root/sys/fs/cgroup/cgroup.procs", "1/ns/cgroup", "thread-self/ns/cgroup", "self/mounts"):
+        (tmp_path / name).parent.mkdir(parents=True)
+        (tmp_path / name).touch()
+    (tmp_path / "self/mounts").write_text(f"cgroup /sys/fs/cgroup cgroup2 {options} 0 0\n")
+    if not is_private:
+        (tmp_path / "thread-self/ns/cgroup").unlink()
+        (tmp_path / "thread-self/ns/cgroup").symlink_to(tmp_path / "1/ns/cgroup")
+    with pytest.raises(KernelRefused, match="cgroup namespace") if is_refused else nullcontext():
+        Cgroups(tmp_path).require_reachable()

@@ -145,7 +145,7 @@ def lab_with(*objects: Object, **system: Any) -> Lab:
     )
 
     async def capabilities(_node: str) -> Capabilities:
-        names = ("ptrace", "clock", "disk", "stress", "cgroups")
+        names = ("ptrace", "clock", "disk", "stress", "cgroups", "joinCgroups")
         return Capabilities("", "", tuple(Capability(name, True) for name in names))
 
     lab.agents.capabilities = capabilities  # type: ignore[method-assign,assignment]
