@@ -14,6 +14,7 @@ from tests.e2e.embedded_lab import EmbeddedLab
 from tests.e2e.kind_lab import KindLab
 from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, NEEDS_A_CORE, Lab
 from tests.support.cpu_share import can_share_cpu, double_cpu_share
+from tests.support.timeouts import pytest_itemcollected as pytest_itemcollected
 
 LONGEST = ("test_scenarios.py", "test_nemesis.py", "test_added_system.py", "test_shop.py")
 SHORTEST = ("test_deletions.py", "test_kubectl.py", "test_refusals.py")

@@ -1,12 +1,22 @@
+import asyncio
 import logging
 from collections.abc import Iterator
 
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests.support.timeouts import pytest_itemcollected as pytest_itemcollected
+from tests.support.virtual_time import VirtualTime, use_virtual_time
+
 # By default Hypothesis fails an example that took over 200 ms, as any may on a busy machine.
 settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("untimed")
+
+
+@pytest.fixture
+async def virtual_time(monkeypatch: pytest.MonkeyPatch) -> VirtualTime:
+    """Puts the test's event loop on a clock that a busy machine does not advance. Call it for the time."""
+    return use_virtual_time(asyncio.get_running_loop(), monkeypatch)
 
 
 @pytest.fixture(autouse=True)

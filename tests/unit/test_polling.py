@@ -1,5 +1,8 @@
 """The polling helper of the tests. If it returned too early, hundreds of tests would check nothing."""
 
+import asyncio
+import time
+
 import pytest
 
 from tests.support import polling
@@ -39,6 +42,20 @@ async def test_only_the_named_errors_count_as_not_yet(wait):
 async def test_the_slowdown_multiplies_the_deadline(wait, monkeypatch):
     monkeypatch.setattr(polling, "SLOWDOWN", 1e9)
     assert await wait(iter([False, False, False, True]).__next__, within_s=1e-6)
+
+
+@pytest.mark.usefixtures("virtual_time")
+async def test_a_stall_takes_no_virtual_time_and_a_deadline_in_it_is_exact():
+    async with asyncio.timeout(0.01):
+        time.sleep(0.02)  # noqa: ASYNC251 - the stall
+        await asyncio.sleep(0.005)
+    with pytest.raises(AssertionError, match=r"waited 0.5 s"):
+        await until(lambda: False, within_s=0.5)
+
+
+@pytest.mark.timeout(100)
+def test_the_slowdown_multiplies_the_timeout_of_a_test(request):
+    assert request.node.get_closest_marker("timeout").args == (100 * polling.SLOWDOWN,)
 
 
 async def test_a_coroutine_is_awaited():

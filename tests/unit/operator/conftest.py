@@ -25,5 +25,5 @@ async def http() -> AsyncIterator[aiohttp.ClientSession]:
 
 @pytest.fixture
 async def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Lets the operator's timers run ten times as fast while the event loop has nothing to do."""
+    """Puts the event loop and the operator's clock on virtual time."""
     skip_idle_time(asyncio.get_running_loop(), monkeypatch)

@@ -82,6 +82,7 @@ async def test_a_successor_comes_while_the_daemon_set_and_its_namespace_exist(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("silent", [DAEMON_SET, NAMESPACE])
+@pytest.mark.usefixtures("virtual_time")
 async def test_an_api_server_that_is_slow_is_not_waited_for(
     served: tuple[FakeApi, ApiServer], silent: str
 ) -> None:

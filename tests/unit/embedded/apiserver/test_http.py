@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import aiohttp
@@ -243,8 +243,9 @@ async def test_logs_begin_where_they_are_asked_to(api: Any) -> None:
     assert api.node.since is None
     await api.ok("GET", f"{path}?sinceTime=2026-01-01T01:00:00%2B01:00")
     assert api.node.since == datetime(2026, 1, 1, tzinfo=UTC)
+    before = datetime.now(UTC)
     await api.ok("GET", f"{path}?sinceSeconds=60")
-    assert 55 < (datetime.now(UTC) - api.node.since).total_seconds() < 65
+    assert before <= api.node.since + timedelta(seconds=60) <= datetime.now(UTC)
     for query in ("sinceTime=yesterday", "sinceSeconds=0", "sinceSeconds=1&sinceTime=2026-01-01T00:00:00Z"):
         code, answer = await api.call("GET", f"{path}?{query}")
         assert (code, answer["reason"]) == (400, "BadRequest"), query

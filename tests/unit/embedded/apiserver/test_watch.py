@@ -81,6 +81,7 @@ async def test_a_stalled_reader_costs_no_memory_and_gets_410(serve: Any) -> None
     assert (await watch.next())["object"]["code"] == 410
 
 
+@pytest.mark.usefixtures("virtual_time")
 async def test_open_watches_do_not_hold_the_servers_end(api: Any) -> None:
     watch = await api.watch(CONFIGS)
     await asyncio.wait_for(api.stop(), 5)

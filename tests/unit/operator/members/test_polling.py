@@ -92,6 +92,7 @@ async def test_a_change_of_leader_a_silence_and_a_restart_are_reported_in_the_se
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("short_waits")
 async def test_a_polled_member_is_polled_slowly_unless_hurried(hub: MembersHub) -> None:
     store = FakeStore(primary="elsewhere")
     hub.follow(STORE, NAMES[:1], {NAMES[0]: "10.0.0.0"}, fetch_status=store.fetch_status)

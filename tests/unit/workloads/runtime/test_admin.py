@@ -12,6 +12,8 @@ from faultlab.runtime import admin as admin_module
 from faultlab.runtime.admin import Action, AdminServer
 from faultlab.runtime.events import EventRing
 
+from tests.support.polling import MAX_WAIT_S
+
 
 class Note(msgspec.Struct):
     id: int
@@ -60,7 +62,7 @@ class World:
     ) -> list[tuple[int, str]]:
         """The first `count` events: (id, text)."""
         found: list[tuple[int, str]] = []
-        async with asyncio.timeout(5), self.session.get(path, headers=headers) as response:
+        async with asyncio.timeout(MAX_WAIT_S), self.session.get(path, headers=headers) as response:
             assert response.content_type == "text/event-stream"
             number = 0
             async for line in response.content:
@@ -130,6 +132,7 @@ async def test_events_are_resumed_by_header_or_query(world: World) -> None:
     assert await world.stream("/events", 1, {"Last-Event-ID": "3"}) == [(4, "d")]
 
 
+@pytest.mark.usefixtures("virtual_time")
 async def test_an_open_stream_gets_what_comes_later(world: World) -> None:
     stream = asyncio.create_task(world.stream("/events", 3))
     for text in "xyz":
@@ -157,6 +160,7 @@ async def test_streams_are_bounded(world: World, monkeypatch: pytest.MonkeyPatch
         assert (await world.get("/events"))[0] == 503
 
 
+@pytest.mark.usefixtures("virtual_time")
 async def test_stopping_ends_open_streams_quickly() -> None:
     server = AdminServer(Subject())
     await server.start("127.0.0.1", 0)

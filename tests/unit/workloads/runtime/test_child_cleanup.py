@@ -4,9 +4,10 @@ import contextlib
 import os
 import subprocess
 import sys
-import time
 
 import pytest
+
+from tests.support.polling import wait_until
 
 STARTER = """
 import os, subprocess, sys, threading, time
@@ -38,10 +39,7 @@ def test_nothing_outlives_its_starter(end: str) -> None:
             assert all(map(runs, processes))
             starter.kill()
         starter.wait(10)
-        deadline = time.monotonic() + 20
-        while any(map(runs, processes)):
-            assert time.monotonic() < deadline, [process for process in processes if runs(process)]
-            time.sleep(0.02)
+        wait_until(lambda: list(filter(runs, processes)), holds=lambda running: not running)
 
 
 def runs(process: int) -> bool:

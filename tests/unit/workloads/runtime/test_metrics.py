@@ -13,6 +13,7 @@ from faultlab.runtime.durations import Durations
 from faultlab.runtime.metrics import render
 from faultlab.systems.raft.member import RaftMember
 
+from tests.support.polling import until
 from tests.unit.workloads.load.stores import free_ports
 
 
@@ -44,7 +45,7 @@ def test_buckets_hold_all_that_took_no_longer_and_parts_are_added_up() -> None:
 async def test_the_disk_measures_its_jobs() -> None:
     disk, done = DiskThread(), asyncio.Event()
     disk.run(lambda: time.sleep(0.011), done.set)
-    await asyncio.wait_for(done.wait(), 5)
+    await until(done.is_set)
     assert sum(disk.durations.counts) == 1
     assert disk.durations.sum_s >= 0.011
     assert disk.close(5)
@@ -56,10 +57,7 @@ async def test_of_a_client_that_writes_and_reads_by_turns_both_are_timed(tmp_pat
     member = RaftMember(RaftConfig("c", (address,), str(tmp_path), election_timeout_ms=100), "a", "127.0.0.1")
     await member.start()
     try:
-        for _ in range(1000):
-            if member.not_ready() is None:
-                break
-            await asyncio.sleep(0.01)
+        await until(member.not_ready, holds=lambda reason: reason is None)
         async with Redis(port=ports[0], socket_timeout=10, single_connection_client=True) as client:
             for number in range(17):
                 await client.set("key", number)

@@ -24,6 +24,7 @@ from faultlab_operator.runs.record import VERDICT_FILE
 from faultlab_operator.scenario.retention import ending
 
 from tests.support.polling import until
+from tests.support.virtual_time import VirtualTime
 from tests.unit.operator.http.pages_lab import NOW
 from tests.unit.operator.http.pages_lab import Lab as Room
 
@@ -94,7 +95,9 @@ async def first_lab(page: aiohttp.ClientSession) -> Lab:
 
 
 @pytest.mark.slow
-async def test_a_leader_change_is_out_at_once(page: aiohttp.ClientSession, lab: Room) -> None:
+async def test_a_leader_change_is_out_at_once(
+    virtual_time: VirtualTime, page: aiohttp.ClientSession, lab: Room
+) -> None:
     lab.cache.put(cluster())
     async with page.get("/v1/lab/stream") as answer:
         updates = changes(answer)
@@ -102,10 +105,10 @@ async def test_a_leader_change_is_out_at_once(page: aiohttp.ClientSession, lab: 
         took = []
         for term in range(1, 6):
             await asyncio.sleep(0.06)  # anywhere between two ticks
-            since = time.monotonic()
+            since = virtual_time()
             lab.hub.lead(f"demo-{term}", term=term)
             await first(updates, System, leader=f"demo-{term}")
-            took.append(time.monotonic() - since)
+            took.append(virtual_time() - since)
     assert sorted(took)[2] < 0.2, took
 
 
@@ -265,13 +268,13 @@ async def test_a_system_that_cannot_be_shown_hides_no_other(page: aiohttp.Client
     assert [system.name for system in (await first_lab(page)).systems] == ["demo"]
 
 
-async def test_streams_end_with_the_server(lab: Room) -> None:
+async def test_streams_end_with_the_server(virtual_time: VirtualTime, lab: Room) -> None:
     pages = await start(lab.services, lab.store, lambda: None)
     async with aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}") as session:
         answer = await session.get("/v1/lab/stream")
-        since = time.monotonic()
+        since = virtual_time()
         await pages.close()
-        assert time.monotonic() - since < SHUTDOWN_S
+        assert virtual_time() - since < SHUTDOWN_S
         assert b'"type":"lab"' in await answer.read()
 
 

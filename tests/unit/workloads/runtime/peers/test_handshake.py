@@ -39,6 +39,7 @@ from faultlab.runtime.peers.handshake import (
 from faultlab.runtime.peers.key import read_key
 
 from tests.support.polling import until
+from tests.support.virtual_time import VirtualTime
 from tests.unit.workloads.runtime.peers.helpers import KEY, Members, Stranger, first_answer
 
 OTHER_KEY = bytes(32)
@@ -47,7 +48,7 @@ B = Identity("demo", "b", "uuid-b", KEY)
 
 
 @pytest.fixture
-async def pair() -> AsyncIterator[Members]:
+async def pair(virtual_time: VirtualTime) -> AsyncIterator[Members]:  # noqa: ARG001 - links have timeouts
     made = Members("a", "b")
     yield made
     await made.stop()

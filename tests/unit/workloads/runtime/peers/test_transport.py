@@ -16,11 +16,12 @@ from faultlab.runtime.peers.frames import FIRST_CHANNEL, MAX_FRAME_BYTES, REFUSE
 from faultlab.runtime.peers.handshake import Identity
 
 from tests.support.polling import until
+from tests.support.virtual_time import VirtualTime
 from tests.unit.workloads.runtime.peers.helpers import Members, Stranger, free_port
 
 
 @pytest.fixture
-async def pair() -> AsyncIterator[Members]:
+async def pair(virtual_time: VirtualTime) -> AsyncIterator[Members]:  # noqa: ARG001 - links have timeouts
     made = Members("a", "b")
     yield made
     await made.stop()

@@ -12,7 +12,7 @@ from faultlab.runtime.resp import connection as connection_module
 from faultlab.runtime.resp.handler import CommandSpec, Kind, Slot
 from faultlab.runtime.resp.server import RespServer
 
-from tests.support.polling import until
+from tests.support.polling import MAX_WAIT_S, until
 
 
 class Recorder:
@@ -53,7 +53,7 @@ class Client:
 
     async def reply(self) -> object:
         while (reply := self._parser.gets()) is False:
-            data = await asyncio.wait_for(self.reader.read(65536), 5)
+            data = await asyncio.wait_for(self.reader.read(65536), MAX_WAIT_S)
             assert data, "connection closed"
             self._parser.feed(data)
         return reply
@@ -132,6 +132,7 @@ async def test_meta_reports_who_answered_and_its_own_replies_are_plain(world: Wo
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("virtual_time")
 async def test_a_client_that_pipelines_without_end_is_read_no_further(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -140,8 +141,7 @@ async def test_a_client_that_pipelines_without_end_is_read_no_further(
     total = 100_000
     client.writer.write(hiredis.pack_command((b"SET", b"key", b"value")) * total)
     await until(lambda: len(world.handler.open) == 16)
-    for _ in range(20):
-        await asyncio.sleep(0.005)
+    await asyncio.sleep(0.1)  # Virtual time passes only once the server has nothing left to do.
     assert len(world.handler.open) == 16
     [served] = world.server._connections
     assert served._read_ahead < 1024 * 1024, "more was taken in than the bound and one chunk"
@@ -153,6 +153,7 @@ async def test_a_client_that_pipelines_without_end_is_read_no_further(
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("virtual_time")
 async def test_a_client_that_does_not_read_its_replies_is_read_no_further(world: World) -> None:
     world.handler.automatic = True
     client = await world.client()
@@ -188,7 +189,7 @@ async def test_one_connection_too_many_gets_an_error_and_closed(world: World) ->
     clients = [await world.client() for _ in range(5)]
     assert [await client.ask(b"PING") for client in clients] == [b"PONG"] * 5
     sixth = await world.client()
-    assert b"max number of clients" in await asyncio.wait_for(sixth.reader.read(), 5)
+    assert b"max number of clients" in await asyncio.wait_for(sixth.reader.read(), MAX_WAIT_S)
     clients[0].writer.close()
     await until(lambda: world.server.connections == 4)
     assert await (await world.client()).ask(b"PING") == b"PONG"
@@ -197,7 +198,7 @@ async def test_one_connection_too_many_gets_an_error_and_closed(world: World) ->
 async def test_garbage_is_answered_with_a_protocol_error_and_the_connection_closed(world: World) -> None:
     client = await world.client()
     client.writer.write(hiredis.pack_command((b"PING",)) + b"$5\r\nhello\r\n")
-    answer = await asyncio.wait_for(client.reader.read(), 5)
+    answer = await asyncio.wait_for(client.reader.read(), MAX_WAIT_S)
     assert answer.startswith(b"+PONG\r\n-ERR Protocol error: ")
     assert b"array of bulk strings" in answer
     assert await (await world.client()).ask(b"PING") == b"PONG"
@@ -209,7 +210,7 @@ async def test_a_client_that_shuts_its_side_still_gets_its_replies(world: World)
     client.writer.write_eof()
     await until(lambda: world.handler.open)
     world.handler.open[0][2].resolve(b"done", None, None)
-    assert await asyncio.wait_for(client.reader.read(), 5) == b"$4\r\ndone\r\n"
+    assert await asyncio.wait_for(client.reader.read(), MAX_WAIT_S) == b"$4\r\ndone\r\n"
 
 
 async def test_an_answer_to_a_client_that_has_gone_is_dropped(world: World) -> None:
@@ -265,7 +266,7 @@ async def test_hello_chooses_the_protocol_and_reset_forgets_it(world: World) -> 
     assert await client.ask(b"RESET") == b"RESET"
     assert await client.ask(b"CLIENT", b"GETNAME") is None
     assert await client.ask(b"QUIT") == b"OK"
-    assert await asyncio.wait_for(client.reader.read(), 5) == b""
+    assert await asyncio.wait_for(client.reader.read(), MAX_WAIT_S) == b""
 
 
 async def test_client_info_is_what_redis_clients_can_read(world: World) -> None:
