@@ -1,9 +1,10 @@
-"""How long the embedded world takes to be up, and a RaftCluster of five to be Ready in it.
+"""How long the embedded world and a RaftCluster of five in it take to start, and to end.
 
     python benchmarks/startup.py --rounds 5 --json results/benchmarks/startup.json
 
 Each round is a world of its own, with nothing kept from the last. Expected: up within 2 s, Ready
-within 5 s.
+within 5 s. After SIGTERM a member ends within 1.5 s and the operator within 3 s. A killed container runs
+again within 3 s, and the world is down within 5 s.
 """
 
 import argparse
@@ -12,7 +13,10 @@ import os
 import statistics
 import tempfile
 import time
+from contextlib import suppress
 from pathlib import Path
+
+import psutil
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
 from faultlab_cli import lab
@@ -31,7 +35,7 @@ READY_TIMEOUT_S = 60.0
 
 
 def one_round() -> dict[str, float]:
-    """Seconds until the world answered, and from `apply` until the cluster was Ready."""
+    """Seconds until the world answered, and from `apply` until the cluster was Ready, and for each end."""
     begun = time.monotonic()
     info = lab.start(persist=True)
     up = time.monotonic()
@@ -46,8 +50,45 @@ def one_round() -> dict[str, float]:
             raise SystemExit(f"the cluster was not Ready within {READY_TIMEOUT_S:.0f} s")
         time.sleep(0.02)
     ready = time.monotonic()
+    seconds = {"worldUpS": up - begun, "operatorReadyS": operator - begun, "clusterReadyS": ready - applied}
+
+    world = psutil.Process(info.world_pid)
+    seconds["memberEndS"] = _time_end(_await_program(world, "bench-0"))
+    seconds["restartS"] = _time_restart(world, "bench-1")
+    seconds["operatorEndS"] = _time_end(_await_program(world, "faultlab-operator"))
+    stopping = time.monotonic()
     lab.stop(purge=True)
-    return {"worldUpS": up - begun, "operatorReadyS": operator - begun, "clusterReadyS": ready - applied}
+    seconds["worldDownS"] = time.monotonic() - stopping
+    return seconds
+
+
+def _time_end(program: psutil.Process) -> float:
+    started = time.monotonic()
+    program.terminate()
+    program.wait(READY_TIMEOUT_S)
+    return time.monotonic() - started
+
+
+def _time_restart(world: psutil.Process, name: str) -> float:
+    program = _await_program(world, name)
+    started = time.monotonic()
+    program.kill()
+    program.wait(READY_TIMEOUT_S)
+    _await_program(world, name)
+    return time.monotonic() - started
+
+
+def _await_program(world: psutil.Process, name: str) -> psutil.Process:
+    """Returns the process of Faultlab's program in the pod `name`."""
+    deadline = time.monotonic() + READY_TIMEOUT_S
+    while time.monotonic() < deadline:
+        for process in world.children(recursive=True):
+            with suppress(psutil.Error):
+                is_program = any(Path(word).name.startswith("faultlab-") for word in process.cmdline()[:2])
+                if is_program and process.environ().get("POD_NAME") == name:
+                    return process
+        time.sleep(0.02)
+    raise SystemExit(f"{name} did not run within {READY_TIMEOUT_S:.0f} s")
 
 
 def _await_pod(kube: Kube, name: str) -> None:

@@ -22,7 +22,7 @@ from faultlab_chaos.agent.probes import Probes
 from faultlab_chaos.contract import wire
 from faultlab_chaos.injectors.partition.injector import PartitionInjector
 
-from tests.support.polling import until
+from tests.support.polling import MAX_WAIT_S, until
 from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, deaf, injection
 
 OWNER = "operator"
@@ -83,10 +83,10 @@ async def test_a_table_that_the_agent_does_not_track_is_a_leftover(node: Node) -
 async def test_an_established_connection_is_cut_and_goes_on_after_the_heal(node: Node) -> None:
     a, b, _ = node.pods
     listener = b.inside(lambda: socket.create_server((b.address, 0)))
-    client = a.inside(lambda: socket.create_connection(listener.getsockname(), timeout=2))
+    client = a.inside(lambda: socket.create_connection(listener.getsockname(), timeout=MAX_WAIT_S))
     server, _address = listener.accept()
     with listener, client, server:
-        server.settimeout(5)
+        server.settimeout(MAX_WAIT_S)
         client.sendall(b"before")
         assert server.recv(100) == b"before"
         await node.put(OWNER, injection("cut", deaf(b, a)))
@@ -95,7 +95,7 @@ async def test_an_established_connection_is_cut_and_goes_on_after_the_heal(node:
         with pytest.raises(TimeoutError):
             server.recv(100)
         await node.put(OWNER)
-        server.settimeout(5)
+        server.settimeout(MAX_WAIT_S)
         assert server.recv(100) == b"during"
 
 

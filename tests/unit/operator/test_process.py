@@ -1,6 +1,7 @@
 """The operator as a process: kopf and all, against the embedded API."""
 
 import asyncio
+import math
 import os
 import signal
 import sys
@@ -19,13 +20,12 @@ from faultlab import __version__
 from faultlab_operator.core.settings import Settings
 
 from tests.support.free_ports import free_ports
-from tests.support.polling import until
+from tests.support.polling import MAX_WAIT_S, until
 from tests.unit.operator.lab import NAMESPACE, TOKEN, find, resource_of, serving
 
 pytestmark = pytest.mark.slow
 
 REST_MIB = 150
-STOPS_WITHIN_S = 3.0
 
 in_the_modules_loop = pytest.mark.asyncio(loop_scope="module")
 
@@ -151,15 +151,14 @@ async def test_it_makes_the_agents_key(operator: Process) -> None:
 
 
 @in_the_modules_loop
-async def test_it_ends_soon_after_sigterm_and_holds_the_lock_until_then(own_operator: Process) -> None:
+async def test_it_ends_after_sigterm_and_holds_the_lock_until_then(own_operator: Process) -> None:
+    """benchmarks/startup.py measures how long the end takes."""
     own_operator.cluster(replicas=1)
     await until(lambda: own_operator.find("StatefulSet", "demo"))
     lease = own_operator.registry.get(resource_of("Lease"), NAMESPACE, "faultlab-operator")
     assert lease["spec"]["holderIdentity"] == "operator_1"
-    began = time.monotonic()
     own_operator.process.send_signal(signal.SIGTERM)
-    assert await asyncio.wait_for(own_operator.process.wait(), 10) == 0
-    assert time.monotonic() - began < STOPS_WITHIN_S
+    assert await asyncio.wait_for(own_operator.process.wait(), MAX_WAIT_S) == 0
     lease = own_operator.registry.get(resource_of("Lease"), NAMESPACE, "faultlab-operator")
     assert not lease["spec"].get("holderIdentity")
 
@@ -168,17 +167,22 @@ async def test_it_ends_soon_after_sigterm_and_holds_the_lock_until_then(own_oper
 async def test_it_ends_when_another_operator_has_taken_the_lock(own_operator: Process) -> None:
     taken = {"spec": {"holderIdentity": "somebody else"}}
     own_operator.registry.patch(resource_of("Lease"), NAMESPACE, "faultlab-operator", taken)
-    assert await asyncio.wait_for(own_operator.process.wait(), 10) == 1
+    assert await asyncio.wait_for(own_operator.process.wait(), MAX_WAIT_S) == 1
     lease = own_operator.registry.get(resource_of("Lease"), NAMESPACE, "faultlab-operator")
     assert lease["spec"]["holderIdentity"] == "somebody else"
 
 
 @in_the_modules_loop
 async def test_at_rest_it_is_small_and_quiet(operator: Process) -> None:
-    await asyncio.sleep(2)
-    before = operator.cpu_s()
-    await asyncio.sleep(5)
-    assert operator.cpu_s() - before < 0.05, "1 % of a core"
+    samples: list[tuple[float, float]] = []
+
+    def cpu_s_of_the_last_five_seconds() -> float:
+        now, used_s = time.monotonic(), operator.cpu_s()
+        samples.append((now, used_s))
+        return min((used_s - earlier_s for at, earlier_s in samples if at <= now - 5), default=math.inf)
+
+    # When its start is over depends on the machine. An operator that never rests has no such five seconds.
+    await until(cpu_s_of_the_last_five_seconds, "under 1 % of a core", holds=lambda used_s: used_s < 0.05)
     assert operator.resident_mib() < REST_MIB
 
 

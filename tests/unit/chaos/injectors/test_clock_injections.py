@@ -29,6 +29,7 @@ from faultlab_chaos.tracing.processes import started_ticks
 from faultlab_chaos.tracing.vdso import is_writable, vdso_of
 
 from tests.support.free_ports import free_ports
+from tests.support.polling import MAX_WAIT_S, wait_until
 from tests.support.programs import ETCD, REDIS, executable
 
 pytestmark = pytest.mark.skipif(bool(UNSUPPORTED), reason=f"clocks can only be shifted {UNSUPPORTED}")
@@ -458,17 +459,15 @@ def test_redis_sees_the_shifted_time_and_expires_keys_by_it(
     command = [executable(REDIS), "--port", "0", "--unixsocket", str(path), "--save", ""]
     server = started(subprocess.Popen(command, stdout=subprocess.DEVNULL, cwd=tmp_path))
     client = redis.Redis(unix_socket_path=str(path))
-    deadline = time.monotonic() + 2 * TIMEOUT_S
-    while not path.exists():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    wait_until(path.exists)
     client.set("lock", "mine", ex=60)
     with injector(server.pid) as agent:
         agent.apply("lab", [ClockInjection("f", 60_000, (POD,), jump_ms=HOUR_MS)])
-        assert time.time() - 2 < client.time()[0] - 3600 < time.time() + 2
+        # Python reads the clocks from left to right. Redis reports whole seconds.
+        assert int(time.time()) <= client.time()[0] - 3600 <= time.time()
         assert client.get("lock") is None
         agent.undo()
-        assert time.time() - 2 < client.time()[0] < time.time() + 2
+        assert int(time.time()) <= client.time()[0] <= time.time()
     client.close()
 
 
@@ -487,7 +486,7 @@ def test_leases_of_etcd_follow_the_monotonic_clock_and_not_the_wall_clock(
         deadline = time.monotonic() + 60
         while True:
             try:
-                with urlopen(f"{client}/v3/{path}", json.dumps(body).encode(), timeout=5) as answer:
+                with urlopen(f"{client}/v3/{path}", json.dumps(body).encode(), timeout=MAX_WAIT_S) as answer:
                     found: dict[str, str] = json.load(answer)
                     return found
             except OSError:

@@ -116,11 +116,11 @@ def test_a_container_is_paused_with_all_its_threads_and_children_until_its_lease
         assert {state_of(thread) for thread in threads_of(process)} == {"t"}
         assert one(agent.active()).applied
         time.sleep(RENEWAL_S)
+        asked = time.monotonic()
         agent.apply("lab", [pause])
         renewed = time.monotonic()
-        time.sleep(RENEWAL_S)
-        assert state_of(process) == "t", "the lease was renewed"
-        wait_until(lambda: state_of(process) != "t", "ended with its lease", TIMEOUT_S)
+        wait_until(lambda: state_of(process) != "t", "ended with its lease", within_s=5)
+        assert time.monotonic() - asked >= LEASE_MS / 1000, "the lease was not renewed"
         # The agent counts the lease from a little later than its tracer.
         time.sleep(max(0.0, renewed + LEASE_MS / 1000 - time.monotonic()))
         assert agent.active() == []

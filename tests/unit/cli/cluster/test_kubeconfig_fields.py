@@ -25,6 +25,8 @@ from faultlab_operator.core import Cache
 from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import find_connection
 
+from tests.support.polling import until
+
 Document = dict[str, Any]
 UNUSED = {"server": "http://127.0.0.1:1"}
 """For tests that never connect."""
@@ -159,9 +161,7 @@ async def test_a_plugin_prompt_appears_while_the_plugin_waits(
     with ThreadPoolExecutor() as pool:
         login = pool.submit(api_server, client(tmp_path, UNUSED, user))
         try:
-            async with asyncio.timeout(30):
-                while "Code: " not in capfd.readouterr().err:  # noqa: ASYNC110
-                    await asyncio.sleep(0.01)
+            await until(lambda: "Code: " in capfd.readouterr().err)
         finally:
             (tmp_path / "answered").touch()
     assert login.result().headers() == {"Authorization": "Bearer secret"}

@@ -25,6 +25,8 @@ from faultlab_embedded.node.storage.payload import write_payload
 from faultlab_embedded.world import Image, ImageTable
 from faultlab_embedded.world.pages import is_loopback
 
+from tests.support.polling import MAX_WAIT_S
+
 POD: dict[str, Any] = {
     "metadata": {"name": "p", "namespace": "ns", "uid": "u", "labels": {"a": "1", "b": "2"}},
     "spec": {"containers": [{"name": "c"}], "nodeName": "embedded"},
@@ -298,7 +300,7 @@ async def test_follower_gets_every_line_once_across_rotation(tmp_path: Path, mon
         await asyncio.sleep(0)
     log.feed("stdout", b"")
     log.feed("stderr", b"")
-    text = await asyncio.wait_for(reading, 5)
+    text = await asyncio.wait_for(reading, MAX_WAIT_S)
     assert text.split() == [str(number) for number in range(300)]
     assert log.path.stat().st_size <= 4000
 

@@ -7,12 +7,12 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 import urllib.error
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -35,7 +35,7 @@ from faultlab_embedded.world import (
 from faultlab_embedded.world.home import Home
 
 from tests.support import ROOT
-from tests.support.polling import wait_until
+from tests.support.polling import MAX_WAIT_S, wait_until
 
 pytestmark = pytest.mark.e2e
 Until = Callable[..., Any]
@@ -209,22 +209,28 @@ def test_static_pod_comes_back_when_deleted(home: Path, start_world: Start) -> N
     wait_until(lambda: "running" in api.container("static").get("state", {}))
 
 
-def test_down_ends_stubborn_pods_within_seconds_and_keeps_the_state(home: Path, start_world: Start) -> None:
+def test_down_ends_stubborn_pods_before_their_grace_and_keeps_the_state(
+    home: Path, start_world: Start, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """benchmarks/startup.py measures how long `down` takes."""
     api = start_world(home)
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
     api.create("persistentvolumeclaims", "PersistentVolumeClaim", "disk", spec=claim)
     volumes = [{"name": "d", "persistentVolumeClaim": {"claimName": "disk"}}]
     mount = {"volumeMounts": [{"name": "d", "mountPath": "/data"}]}
     command = ["sh", "-c", "echo start >> /data/f; sleep 1000"]
-    spec = {"volumes": volumes, "container": mount, "terminationGracePeriodSeconds": 60}
+    spec = {"volumes": volumes, "container": mount, "terminationGracePeriodSeconds": 3600}
     api.run("keeper", command, restartPolicy="Always", **spec)
     api.run("once", ["sleep", "1000"])
     wait_until(lambda: api.phase("keeper") == api.phase("once") == "Running")
     pids, spaces = inhabitants(api.info), namespaces(api.info)
     assert len(pids) >= 4
-    began = time.monotonic()
-    assert down(home)
-    assert time.monotonic() - began < 5
+    with monkeypatch.context() as patch:
+        patch.setattr("faultlab_embedded.world.lifecycle._TERM_S", MAX_WAIT_S)
+        kill = Mock(wraps=os.kill)
+        patch.setattr(os, "kill", kill)
+        assert down(home)
+    assert signal.SIGKILL not in [call.args[1] for call in kill.call_args_list], "it did not end by itself"
     assert_nothing_left(pids, spaces, home)
     assert down(home) is False
     again = start_world(home)
@@ -312,8 +318,7 @@ def test_up_while_a_world_is_ending_waits_and_starts_the_next(home: Path, start_
     with hold(home):
         ending = threading.Thread(target=down, args=(home,))
         ending.start()
-        while status(home) is not None:
-            time.sleep(0.01)
+        wait_until(lambda: status(home) is None)
         second = start_world(home)
         ending.join()
     assert second.info.world_pid != first.info.world_pid

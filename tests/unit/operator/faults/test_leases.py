@@ -16,6 +16,7 @@ from faultlab_operator.faults.errors import AgentError
 from faultlab_operator.faults.leases import LEASE_S, Leases, NodeLease
 
 from tests.support.fake_clocks import ManualClock
+from tests.support.polling import MAX_WAIT_S
 
 FAULT = PartitionInjection("lab/cut/1", 3000, ())
 
@@ -52,7 +53,7 @@ def clock() -> ManualClock:
 
 async def answered(lease: NodeLease) -> None:
     """Waits for the next answer or failure."""
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(MAX_WAIT_S):
         await lease.next_answer
 
 
@@ -199,7 +200,7 @@ class BusyAgent(OneAgent):
         return await super().put(node, wanted)
 
     async def answer(self, lease: NodeLease, meanwhile: tuple[PartitionInjection, ...]) -> None:
-        may_answer = await asyncio.wait_for(self.requests.get(), 5)
+        may_answer = await asyncio.wait_for(self.requests.get(), MAX_WAIT_S)
         lease.want(meanwhile)
         may_answer.set()
         await answered(lease)

@@ -2,7 +2,6 @@
 
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
@@ -23,6 +22,8 @@ from faultlab_operator.faults.contract import Scope
 from faultlab_operator.faults.errors import Refusal
 from faultlab_operator.faults.lie import FAULT, lies
 from faultlab_operator.faults.pods import PodAt
+
+from tests.support.polling import wait_until
 
 POD = PodRef("lab", "demo-0", "c0")
 NAMES = ("demo-0", "demo-1", "demo-2")
@@ -80,10 +81,7 @@ def test_a_member_lies_while_it_has_the_order_and_confirms_the_end(member: Liar)
 def test_a_lie_ends_by_itself_when_the_agent_is_gone(member: Liar) -> None:
     with closing(LieInjector(member)) as injector:
         assert injector.apply("owner", [injection(lease_ms=500)])[0].lease_remaining_ms <= 500
-    deadline = time.monotonic() + 10
-    while member.says() != "None":
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    wait_until(lambda: member.says() == "None")
 
 
 def test_a_new_agent_can_undo_the_orders_of_an_earlier_one(member: Liar) -> None:

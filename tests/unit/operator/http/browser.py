@@ -7,7 +7,6 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
@@ -15,7 +14,7 @@ from typing import Any
 
 import aiohttp
 
-from tests.support.polling import until
+from tests.support.polling import until, wait_until
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
 OPTIONS = (
@@ -140,10 +139,11 @@ async def _connected(http: aiohttp.ClientSession, address: str) -> AsyncIterator
 
 
 def _port(file: Path) -> int:
-    """Once the browser has written it down."""
-    deadline = time.monotonic() + STARTS_WITHIN_S
-    while time.monotonic() < deadline:
-        if file.exists() and (lines := file.read_text().splitlines()):
-            return int(lines[0])
-        time.sleep(0.05)
-    raise AssertionError("the browser did not start")
+    """Waits until the browser has written its port into the file."""
+    lines = wait_until(
+        lambda: file.read_text().splitlines(),
+        "the browser starts",
+        STARTS_WITHIN_S,
+        ignoring=FileNotFoundError,
+    )
+    return int(lines[0])

@@ -13,6 +13,7 @@ from yarl import URL
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab_operator.http import locust
 
+from tests.support.polling import MAX_WAIT_S
 from tests.unit.operator.http.pages_lab import Lab, serving
 
 POD_ADDRESS = "127.77.3.1"
@@ -149,7 +150,7 @@ async def test_redirects_stay_under_the_prefix(lab: Lab, loads: aiohttp.ClientSe
 
 async def test_answers_stream(lab: Lab, loads: aiohttp.ClientSession, pod: FakeLocust) -> None:
     put_load(lab, "demo", POD_ADDRESS)
-    async with asyncio.timeout(5), loads.get("/lab/demo-load/stream") as answer:
+    async with asyncio.timeout(MAX_WAIT_S), loads.get("/lab/demo-load/stream") as answer:
         assert await answer.content.readexactly(5) == b"first"
         pod.open_end.set()
         assert await answer.content.read() == b"last"

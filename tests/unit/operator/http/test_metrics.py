@@ -1,7 +1,5 @@
 """What Prometheus learns from the operator."""
 
-import asyncio
-
 import aiohttp
 from prometheus_client.parser import text_string_to_metric_families
 
@@ -10,6 +8,7 @@ from faultlab.contract.observatory import Fault, Hold, Holds, NodeLoad, Spread, 
 from faultlab_operator.common.times import format_time
 from faultlab_operator.http.metrics import FAMILIES, samples_of
 
+from tests.support.polling import until
 from tests.unit.operator.http.pages_lab import Lab
 
 Shown = dict[str, list[tuple[dict[str, str], float]]]
@@ -57,10 +56,7 @@ async def test_an_invariant_that_a_member_found_broken_is_counted(
     page: aiohttp.ClientSession, lab: Lab
 ) -> None:
     lab.cache.put({"kind": "RaftCluster", "metadata": {"namespace": "lab", "name": "demo"}, "spec": {}})
-    for _ in range(500):
-        if lab.hub._hearing:
-            break
-        await asyncio.sleep(0.01)
+    await until(lambda: lab.hub._hearing)
     now = format_time(lab.services.clock.now())
     for weight in ("news", "alarm"):
         lab.hub.tell(MemberEvent(1, "demo-0", "Broken", 3, now, 1, "i", message=weight, weight=weight))  # type: ignore[arg-type]

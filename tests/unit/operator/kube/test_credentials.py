@@ -22,7 +22,7 @@ from faultlab_operator.kube.client import KubeClient
 from faultlab_operator.kube.connection import Connection, find_connection
 from faultlab_operator.process import _kopf_settings
 
-from tests.support.polling import until
+from tests.support.polling import MAX_WAIT_S, until
 
 
 class ApiServer:
@@ -122,7 +122,7 @@ async def test_watches_and_requests_go_on_with_the_newer_token(api: ApiServer, t
         assert api.impersonated == {("ann", "dev", "ops")}, "every request of kopf and of our client"
     finally:
         running.cancel()
-        await asyncio.wait([running], timeout=5)
+        await asyncio.wait([running], timeout=MAX_WAIT_S)
 
 
 async def test_a_write_whose_token_was_refused_is_not_sent_again_without_the_leader_lock(

@@ -19,7 +19,9 @@ def hopeless(history: History, clients: int = 26) -> list[Event]:
     return history(*rows, (500, "read", 99, 200, 201), (501, "write", 99, 0, 1), (502, "write", 98, 150, 160))
 
 
-def test_out_of_time_is_unknown_and_says_so(history: History) -> None:
+def test_out_of_time_is_unknown_and_says_so(history: History, monkeypatch: pytest.MonkeyPatch) -> None:
+    # On this clock only the search takes time, however busy the machine is.
+    monkeypatch.setattr(time, "monotonic", time.thread_time)
     started = time.monotonic()
     found = check(hopeless(history), "cas-register", time_limit_s=0.3)
     assert found.result == "unknown"

@@ -17,6 +17,7 @@ from faultlab.load.client import Client
 from faultlab.load.worker import Worker, history_path
 
 from tests.support.free_ports import free_ports
+from tests.support.polling import wait_until
 from tests.support.programs import ETCD, REDIS, executable
 
 
@@ -48,15 +49,12 @@ def _running(command: Sequence[str], folder: Path, port: int) -> Iterator[None]:
     with (folder / f"{port}.log").open("wb") as log:
         server = subprocess.Popen(command, cwd=folder, stdout=log, stderr=log)
     try:
-        deadline = time.monotonic() + 60
-        while True:
-            try:
-                socket.create_connection(("127.0.0.1", port), 1).close()
-                break
-            except OSError:
-                assert server.poll() is None, (folder / f"{port}.log").read_text()
-                assert time.monotonic() < deadline, "the server does not listen"
-                time.sleep(0.02)
+
+        def connect() -> socket.socket:
+            assert server.poll() is None, (folder / f"{port}.log").read_text()
+            return socket.create_connection(("127.0.0.1", port), 1)
+
+        wait_until(connect, "the server listens", 30, ignoring=OSError).close()
         yield
     finally:
         server.kill()

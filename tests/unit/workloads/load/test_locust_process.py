@@ -22,6 +22,7 @@ from faultlab.contract.load import TOKEN_DIGEST
 from faultlab.history.reading import read_events
 
 from tests.support.concurrently import concurrently
+from tests.support.polling import wait_until
 from tests.unit.workloads.load.fake_member import Answer, FakeMember, serving, store
 from tests.unit.workloads.load.program import COMMAND, LOAD, TIMEOUT_S, fetch, running, wait_for_status
 
@@ -130,13 +131,10 @@ def test_a_load_moves_to_a_members_new_address_only_with_the_token(
 
 def _counted_by_locust(base: str, more_than: int) -> dict[str, Any]:
     """Its statistics, once they have so many operations: workers tell of theirs in turns."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while True:
-        stats: dict[str, Any] = json.loads(fetch(f"{base}/stats/requests"))["stats"][-1]
-        if stats["num_requests"] > more_than:
-            return stats
-        assert time.monotonic() < deadline, stats
-        time.sleep(0.05)
+    return wait_until(
+        lambda: json.loads(fetch(f"{base}/stats/requests"))["stats"][-1],
+        holds=lambda stats: stats["num_requests"] > more_than,
+    )
 
 
 def _look_at_the_tab(base: str) -> None:

@@ -5,7 +5,6 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -15,6 +14,7 @@ import msgspec
 from faultlab.contract.member import PeerAddress, RaftConfig
 
 from tests.support.free_ports import free_port
+from tests.support.polling import wait_until
 from tests.support.programs import ETCD, REDIS, executable
 
 
@@ -23,15 +23,12 @@ def started(command: list[str], port: int) -> Iterator["subprocess.Popen[bytes]"
     """The process, once its port answers; it is gone afterwards."""
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
-        deadline = time.monotonic() + 60
-        while True:
-            try:
-                socket.create_connection(("127.0.0.1", port), timeout=1).close()
-                break
-            except OSError:
-                assert process.poll() is None, f"{command[0]} ended with {process.returncode}"
-                assert time.monotonic() < deadline, f"{command[0]} does not listen on {port}"
-                time.sleep(0.02)
+
+        def connect() -> socket.socket:
+            assert process.poll() is None, f"{command[0]} ended with {process.returncode}"
+            return socket.create_connection(("127.0.0.1", port), timeout=1)
+
+        wait_until(connect, f"{command[0]} listens on {port}", 30, ignoring=OSError).close()
         yield process
     finally:
         process.kill()

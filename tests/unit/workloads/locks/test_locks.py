@@ -22,6 +22,7 @@ from faultlab.locks.lease_renewal import KeptHold
 from faultlab.locks.servers import Servers
 
 from tests.support.concurrently import concurrently
+from tests.support.polling import wait_until
 from tests.unit.workloads.locks.servers import Relay, etcd, free_port, redis, store
 
 LEASE_S = 60.0
@@ -230,8 +231,7 @@ def _silent_member_is_left(urls: dict[str, str], lost: str) -> None:
             with ThreadPoolExecutor(1) as pool:
                 looks = one.looks
                 waiting = pool.submit(one.acquire, name, LONG_S, 2 * LONG_S)
-                while one.looks == looks:
-                    time.sleep(0.01)
+                wait_until(lambda: one.looks != looks)
                 time.sleep(LONG_S * 0.4)  # it waits, and has renewed its lease meanwhile
                 only(second)
                 other.release(next_hold)
@@ -244,13 +244,12 @@ def _silent_member_is_left(urls: dict[str, str], lost: str) -> None:
 @pytest.mark.slow
 def test_who_waits_for_etcds_lock_for_longer_than_the_lease_keeps_the_place(urls: dict[str, str]) -> None:
     with ExitStack() as stack:
-        first, second, third = (stack.enter_context(locker(urls["etcd"], 2.0)) for _ in range(3))
-        hold = first.acquire("long", 10.0, 0.0)
+        first, second, third = (stack.enter_context(locker(urls["etcd"], 2.0, TIMEOUT_S)) for _ in range(3))
+        hold = first.acquire("long", LEASE_S, 0.0)
         pool = stack.enter_context(ThreadPoolExecutor(1))
-        waiting = pool.submit(second.acquire, "long", 1.0, 10.0)
-        while not second.looks:
-            time.sleep(0.01)
-        time.sleep(2.5)
+        waiting = pool.submit(second.acquire, "long", 1.0, LEASE_S)
+        wait_until(lambda: second.looks)
+        time.sleep(2.5)  # Longer than the waiter's lease, which etcd rounds up to 2 s.
         first.release(hold)
         second.release(waiting.result())
         assert second.looks == 2, "one look to get into the queue, and one when it is its turn"
@@ -355,9 +354,8 @@ def test_a_login_is_harmless_where_etcd_has_no_authentication(urls: dict[str, st
 def test_an_etcd_waiter_learns_at_the_next_renewal_that_its_lease_is_gone(urls: dict[str, str]) -> None:
     with closing(EtcdClient("127.0.0.1", port_of(urls["etcd"]), 30)) as client:
         client.revoke(lease := client.grant(60))
-        began = time.monotonic()
-        assert client.await_change(b"untouched", 1, wait_s=60, lease=lease, every_s=0.01)
-        assert time.monotonic() - began < 30
+        # A waiter that sat out its hour would run into the test's timeout.
+        assert client.await_change(b"untouched", 1, wait_s=3600, lease=lease, every_s=0.01)
 
 
 def test_a_password_is_shown_to_each_server_and_a_wrong_one_named(tmp_path: Path) -> None:

@@ -12,6 +12,8 @@ from faultlab_operator.common.times import format_time
 from faultlab_operator.http.observatory.journal import AT_ONCE_BYTES, Journal
 from faultlab_operator.replay.throughput import Throughput
 
+from tests.support.polling import MAX_WAIT_S
+
 
 def system(at_ms: int, name: str = "demo", leader: str | None = None) -> System:
     return System(at_ms, f"RaftCluster/lab/{name}", "RaftCluster", "lab", name, leader=leader)
@@ -119,7 +121,7 @@ async def test_all_who_wait_are_woken(journal: Journal) -> None:
     waiting = [asyncio.create_task(journal.wait(1)) for _ in range(3)]
     await asyncio.sleep(0)
     journal.add(Tick(1), 1)
-    await asyncio.wait_for(asyncio.gather(*waiting), 5)
+    await asyncio.wait_for(asyncio.gather(*waiting), MAX_WAIT_S)
 
 
 NOW = datetime(2026, 6, 1, tzinfo=UTC)

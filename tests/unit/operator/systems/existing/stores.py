@@ -7,6 +7,7 @@ from pathlib import Path
 
 from tests.support.free_ports import free_port
 from tests.support.platforms import without_root
+from tests.support.polling import MAX_WAIT_S
 from tests.support.programs import ETCD, REDIS, executable
 
 POSTGRES = "postgres:18-bookworm"
@@ -71,7 +72,7 @@ class Stores:
         quiet = asyncio.subprocess.DEVNULL
         process = await asyncio.create_subprocess_exec(*command, cwd=self._folder, stdout=quiet, stderr=quiet)
         self._running[address] = process
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(MAX_WAIT_S):
             while True:
                 assert process.returncode is None, command
                 try:
@@ -89,7 +90,7 @@ class Stores:
 
 async def _healthy(address: str, port: int) -> None:
     """Waits until the etcd member serves, and knows a leader."""
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(MAX_WAIT_S):
         while True:
             reader, writer = await asyncio.open_connection(address, port)
             writer.write(b"GET /health HTTP/1.0\r\n\r\n")

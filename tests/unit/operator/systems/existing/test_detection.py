@@ -20,6 +20,7 @@ from faultlab_operator.systems.existing.resp import ask
 from faultlab_operator.systems.existing.selection import ExternalPod
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 
+from tests.support.polling import MAX_WAIT_S
 from tests.unit.operator.systems.existing.stores import Stores, free_port, stores_in
 
 HERE = "127.78.0.1"
@@ -107,7 +108,7 @@ async def agreed(
     asked: StatusPoller, addresses: dict[str, str], leader: str | None = None
 ) -> dict[str, MemberStatus]:
     """The members' statuses once all are ready and one of them leads, the one that is named."""
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(MAX_WAIT_S):
         while True:
             found = {name: await asked.fetch_status(name, at) for name, at in addresses.items()}
             leads = who_leads({name: MemberView(name, True, status) for name, status in found.items()})

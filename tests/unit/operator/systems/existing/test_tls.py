@@ -93,11 +93,8 @@ async def test_certificate_and_name_are_verified(
 ) -> None:
     port, other = await serve(stores, speaks), make_certificates([], [NAME])
     other.write(tmp_path / "other")
-    async with asyncio.timeout(20):
-        while True:  # etcd listens before it serves.
-            if await refusal(http, speaks, port, certificates.ca) is None:
-                break
-            await asyncio.sleep(0.05)
+    # etcd listens before it serves.
+    await until(lambda: refusal(http, speaks, port, certificates.ca), holds=lambda reason: reason is None)
     assert await refusal(http, speaks, port, other.ca) == "CertificateUntrusted"
     assert await refusal(http, speaks, port, certificates.ca, "another.lab.svc") == "CertificateName"
     assert await refusal(http, speaks, port, certificates.ca, None) == "CertificateName"

@@ -16,6 +16,7 @@ from faultlab.load.dialects.redis_cluster import Connection, SlotMap, slot_of
 from faultlab.load.dialects.resp import RespConnection
 
 from tests.support.free_ports import free_ports
+from tests.support.polling import wait_until
 from tests.unit.workloads.load.stores import Load, members, redis
 
 Nodes = tuple[PeerAddress, ...]
@@ -39,10 +40,7 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Nodes]:
         ask(low, "CLUSTER", "ADDSLOTSRANGE", 0, 8191)
         ask(high, "CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
         ask(low, "CLUSTER", "MEET", high.host, high.client_port, buses[1])
-        deadline = time.monotonic() + 20
-        while not all(b"cluster_state:ok" in ask(node, "CLUSTER", "INFO") for node in made):
-            assert time.monotonic() < deadline
-            time.sleep(0.05)
+        wait_until(lambda: all(b"cluster_state:ok" in ask(node, "CLUSTER", "INFO") for node in made))
         yield made
 
 

@@ -12,6 +12,7 @@ import pytest
 from faultlab.contract.load import Blocker
 from faultlab.load.service.blocking import SAMPLE_NS, Place, Sample, Stall, Stalls
 
+from tests.support.polling import wait_until
 from tests.unit.workloads.load.program import running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config
@@ -208,12 +209,10 @@ def test_a_real_load_that_is_stopped_in_a_users_line_blames_the_machine(
         config = _config(tmp_path, service.server_port, STOPS_ITSELF)
         with running(config, unused_tcp_port) as base:
             wait_for_status(base, lambda status: status["ok"] > 20)
-            pid, deadline = int((tmp_path / "pid").read_text()), time.monotonic() + 60
+            pid = int((tmp_path / "pid").read_text())
             (tmp_path / "locustfile" / "stop").touch()
             try:
-                while "State:\tT" not in Path(f"/proc/{pid}/status").read_text():
-                    assert time.monotonic() < deadline
-                    time.sleep(0.02)
+                wait_until(lambda: "State:\tT" in Path(f"/proc/{pid}/status").read_text())
                 time.sleep(1.5)  # The stall itself.
             finally:
                 os.kill(pid, signal.SIGCONT)

@@ -1,7 +1,5 @@
 """The keeper's side of a real PostgreSQL server under `server.sh`."""
 
-import asyncio
-import contextlib
 import os
 import subprocess
 import tempfile
@@ -20,6 +18,7 @@ from faultlab_operator.systems.postgres.plan import server_settings
 from faultlab_operator.systems.postgres.resource import SERVER_IMAGE, ReplicatedStoreSpec
 
 from tests.support.platforms import without_root
+from tests.support.polling import until
 from tests.support.programs import executable
 
 pytestmark = pytest.mark.slow
@@ -49,12 +48,12 @@ def server() -> Iterator[LocalServer]:
 
 
 async def once(server: LocalServer, condition: Callable[[Server], bool]) -> Server:
-    async with asyncio.timeout(60):
-        while True:
-            with contextlib.suppress(psycopg.OperationalError):
-                if (seen := await server.observe()) and condition(seen):
-                    return seen
-            await asyncio.sleep(0.02)
+    return await until(
+        server.observe,
+        within_s=20,
+        holds=lambda seen: seen and condition(seen),
+        ignoring=psycopg.OperationalError,
+    )
 
 
 async def test_a_primary_whose_keeper_falls_silent_restarts_as_a_standby(server: LocalServer) -> None:

@@ -19,7 +19,7 @@ import hiredis
 
 from tests.support.fork_server import ForkServer, Process
 from tests.support.free_ports import free_ports
-from tests.support.polling import wait_until
+from tests.support.polling import MAX_WAIT_S, SLOWDOWN, wait_until
 
 PROGRAM = "from faultlab.node import main; main()"
 IMPORTS = "import aiohttp.web, faultlab.node, faultlab.runtime.process, faultlab.systems.raft.member"
@@ -37,7 +37,7 @@ def wait_for(what: str, condition: Callable[[], Any], deadline_s: float = TIMEOU
 class Client:
     """One connection; `ask` never repeats a request."""
 
-    def __init__(self, port: int, timeout_s: float = 10) -> None:
+    def __init__(self, port: int, timeout_s: float = MAX_WAIT_S) -> None:
         self._socket = socket.create_connection(("127.0.0.1", port), timeout=timeout_s)
         self._reader = hiredis.Reader()
 
@@ -161,7 +161,7 @@ class Cluster:
         """As a power cut to the process: SIGKILL."""
         process = self.processes.pop(index)
         process.kill()
-        process.wait(10)
+        process.wait(MAX_WAIT_S)
 
     def stop(self) -> None:
         for index in list(self.processes):
@@ -169,7 +169,7 @@ class Cluster:
 
     def admin(self, index: int, path: str) -> bytes:
         with urllib.request.urlopen(
-            f"http://127.0.0.1:{self.admin_ports[index]}{path}", timeout=20
+            f"http://127.0.0.1:{self.admin_ports[index]}{path}", timeout=MAX_WAIT_S
         ) as response:
             body: bytes = response.read()
             return body
@@ -179,7 +179,7 @@ class Cluster:
         url = f"http://127.0.0.1:{self.admin_ports[index]}{path}"
         request = urllib.request.Request(url, json.dumps(document).encode(), self.headers, method="POST")
         try:
-            with urllib.request.urlopen(request, timeout=20) as response:
+            with urllib.request.urlopen(request, timeout=MAX_WAIT_S) as response:
                 return response.status, json.loads(response.read())
         except urllib.error.HTTPError as error:
             return error.code, json.loads(error.read())
@@ -248,7 +248,7 @@ class Cluster:
     def writers(self, members: Sequence[int], count: int = 4, value: str = "") -> "Writers":
         return Writers(self, members, count, value)
 
-    def client(self, index: int, timeout_s: float = 10) -> Client:
+    def client(self, index: int, timeout_s: float = MAX_WAIT_S) -> Client:
         return Client(self.client_ports[index], timeout_s)
 
 
@@ -271,7 +271,7 @@ class Writers:
     def __exit__(self, *_: object) -> None:
         self._ending.set()
         for thread in self._threads:
-            thread.join(15)
+            thread.join(MAX_WAIT_S)
 
     @property
     def count(self) -> int:
@@ -303,7 +303,9 @@ class Writers:
         while not self._ending.is_set():
             number += 1
             try:
-                client = client or self._cluster.client(self._members[at % len(self._members)], timeout_s=5)
+                client = client or self._cluster.client(
+                    self._members[at % len(self._members)], timeout_s=5 * SLOWDOWN
+                )
                 reply = client.ask("SET", f"w{n}-{number}", f"{number}{self._value}")
             except OSError as error:
                 self.errors.append(str(error))

@@ -24,6 +24,7 @@ from faultlab.contract.load import Arrival, Keys, LoadConfig, Mix
 from faultlab.contract.member import PeerAddress
 from faultlab.history.events import Event
 
+from tests.support.polling import MAX_WAIT_S, wait_until
 from tests.unit.workloads.load.program import LOAD
 
 pytestmark = pytest.mark.slow
@@ -115,16 +116,15 @@ class Load:
 
     def finish(self) -> list[Event]:
         """Ends the load; its history."""
-        urllib.request.urlopen(urllib.request.Request(self._url + "finish", method="POST"), timeout=5).close()
-        deadline = time.monotonic() + 40
-        while (status := self.status())["phase"] != "finished":
-            assert time.monotonic() < deadline, status
-            time.sleep(0.05)
+        urllib.request.urlopen(
+            urllib.request.Request(self._url + "finish", method="POST"), timeout=MAX_WAIT_S
+        ).close()
+        status = wait_until(self.status, within_s=40, holds=lambda status: status["phase"] == "finished")
         assert status["unread"] == 0
         return [msgspec.json.decode(line, type=Event) for line in self._get("history").splitlines()]
 
     def _get(self, path: str) -> bytes:
-        with urllib.request.urlopen(self._url + path, timeout=10) as response:
+        with urllib.request.urlopen(self._url + path, timeout=MAX_WAIT_S) as response:
             body: bytes = response.read()
             return body
 

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.support.polling import MAX_WAIT_S
+
 pytestmark = pytest.mark.slow
 
 if TYPE_CHECKING:
@@ -15,7 +17,7 @@ if TYPE_CHECKING:
 
 MakeCluster = Callable[..., "Cluster"]
 
-ELECTION_TIMEOUT_S = 10.0
+ELECTION_TIMEOUT_S = 60.0
 SLOW = {"electionTimeoutMs": int(ELECTION_TIMEOUT_S * 1000), "heartbeatIntervalMs": 600}
 """So that an election by timeout cannot be mistaken for a transfer, however busy the machine is.
 
@@ -69,7 +71,7 @@ def test_a_leader_asked_to_end_hands_over_first(make_cluster: MakeCluster) -> No
         writers.wait_for_more(200)
         began = time.monotonic()
         cluster.signal(leader, signal.SIGTERM)
-        assert cluster.processes.pop(leader).wait(10) == 0
+        assert cluster.processes.pop(leader).wait(MAX_WAIT_S) == 0
         assert time.monotonic() - began < ELECTION_TIMEOUT_S
         writers.wait_for_more(200)
         assert cluster.leader() in others

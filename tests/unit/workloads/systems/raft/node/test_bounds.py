@@ -71,6 +71,17 @@ def test_a_follower_whose_disk_stalls_costs_the_leader_nothing_and_gets_no_more_
     assert follower.store.applied_index == leader.store.applied_index
 
 
+def test_without_a_majority_a_write_is_unknown_after_two_seconds(make_trio: Callable[..., Trio]) -> None:
+    trio = make_trio()
+    leader = trio.lead()
+    trio.down |= {name for name, node in trio.nodes.items() if node is not leader}
+    answer = trio.write(leader, "k")
+    trio.run(195)  # Ticks of 10 ms.
+    assert (leader.core.role != "leader", answer.results) == (True, [])
+    trio.run(20)
+    assert str(answer.results[0]).startswith("-UNKNOWN")
+
+
 def test_without_a_majority_writes_are_busy_beyond_max_uncommitted_bytes(
     make_trio: Callable[..., Trio],
 ) -> None:

@@ -19,6 +19,8 @@ from faultlab.systems.raft.storage.errors import DirectoryUnusable
 from faultlab.systems.raft.storage.snapshots import SnapshotWriter
 from faultlab.systems.raft.storage.store import StorageSettings, open_storage
 
+from tests.support.polling import MAX_WAIT_S
+
 FILES = RealFiles()
 SMALL = StorageSettings(16384, 4096)
 
@@ -32,7 +34,7 @@ async def test_done_is_called_once_the_group_can_be_read_back(tmp_path: Path) ->
         data = f"value {index}".encode()
         storage.add_entries([Entry(index, 1, data)])
         storage.start_sync(disk, done.set)
-        await asyncio.wait_for(done.wait(), 5)
+        await asyncio.wait_for(done.wait(), MAX_WAIT_S)
         assert data in segment.read_bytes()
     assert disk.close(5)
     storage.close()
@@ -60,7 +62,7 @@ async def test_jobs_run_in_the_order_given_and_each_done_follows_its_job() -> No
             lambda n=number: seen.append(f"done {n}"),  # type: ignore[misc]
         )
     disk.run(lambda: None, last.set)
-    await asyncio.wait_for(last.wait(), 5)
+    await asyncio.wait_for(last.wait(), MAX_WAIT_S)
     assert [each for each in seen if each.startswith("job")] == [f"job {n}" for n in range(50)]
     assert [each for each in seen if each.startswith("done")] == [f"done {n}" for n in range(50)]
     assert all(seen.index(f"job {n}") < seen.index(f"done {n}") for n in range(50))
@@ -80,7 +82,7 @@ async def test_after_a_failed_write_nothing_is_acknowledged() -> None:
     full = FILES.open(Path("/dev/full"))
     disk = DiskThread(on_failure)
     disk.run(lambda: full.write_at(0, b"lost"), lambda: acknowledged.append(1))
-    await asyncio.wait_for(failed.wait(), 5)
+    await asyncio.wait_for(failed.wait(), MAX_WAIT_S)
     disk.run(lambda: None, lambda: acknowledged.append(2))
     assert disk.close(5)
     await asyncio.sleep(0)
