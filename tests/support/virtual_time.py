@@ -36,7 +36,11 @@ class VirtualTime(ManualClock):
 
 
 def use_virtual_time(
-    loop: asyncio.AbstractEventLoop, monkeypatch: "pytest.MonkeyPatch", *, has_sockets: bool = True, default_within_s: float = 10.0
+    loop: asyncio.AbstractEventLoop,
+    monkeypatch: "pytest.MonkeyPatch",
+    *,
+    has_sockets: bool = True,
+    default_within_s: float = 10.0,
 ) -> VirtualTime:
     """Puts the loop on a virtual clock. Without sockets, the loop never waits for a timer at all."""
     clock = VirtualTime(default_within_s)

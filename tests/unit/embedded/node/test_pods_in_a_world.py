@@ -5,11 +5,9 @@ from __future__ import annotations
 import json
 import os
 import signal
-import threading
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable
 from ipaddress import ip_network
 from pathlib import Path
 from typing import Any
@@ -19,12 +17,11 @@ import pytest
 from faultlab_embedded.network.subnet import choose_subnet
 from faultlab_embedded.node.priority import MAX_UNCROWDED_CONTAINERS, ORDINARY_NICENESS
 
-from tests.support.polling import wait_until
+from tests.support.polling import MAX_WAIT_S, wait_until
 
 pytestmark = pytest.mark.e2e
 
 SERVER = ["python", "-u", "-m", "http.server", "8080"]
-Until = Callable[..., Any]
 
 
 def headless(api: Any, name: str) -> None:
@@ -148,10 +145,10 @@ def test_pod_sees_its_own_world_only(api: Any) -> None:
     assert text[3:] == ["alone", "alone", "host is safe", "tmp"]
 
 
-def test_on_a_crowded_node_ordinary_pods_and_their_sessions_are_nicer(api: Any, until: Until) -> None:
+def test_on_a_crowded_node_ordinary_pods_and_their_sessions_are_nicer(api: Any) -> None:
     make_set(api, "crowd", MAX_UNCROWDED_CONTAINERS, container={"command": ["sleep", "600"]})
     pods = [f"crowd-{number}" for number in range(MAX_UNCROWDED_CONTAINERS)]
-    until(lambda: all(api.phase(pod) == "Running" for pod in pods), "the crowd runs")
+    wait_until(lambda: all(api.phase(pod) == "Running" for pod in pods), "the crowd runs")
     reniced = f"while grep -qsv 'nice {ORDINARY_NICENESS}' /proc/self/autogroup; do sleep 0.05; done; nice"
     assert int(api.output("ordinary", ["sh", "-c", reniced])) == min(19, os.nice(0) + ORDINARY_NICENESS)
     assert int(api.output("critical", ["nice"], priorityClassName="system-node-critical")) == os.nice(0)
@@ -305,17 +302,19 @@ def test_what_a_container_said_last_is_in_its_status_where_the_policy_says_so(ap
     assert "message" not in ended["silent"]
 
 
-def test_killed_container_is_noticed_at_once_and_started_again(api: Any) -> None:
+def test_killed_container_is_started_again_without_backing_off(api: Any) -> None:
+    """benchmarks/startup.py measures how long the restart takes."""
     api.run("victim", ["sleep", "1000"], restartPolicy="Always")
     wait_until(lambda: api.container("victim").get("ready"))
     first = api.container("victim")["containerID"]
     pid = container_pid(api, first)
     os.kill(pid, signal.SIGKILL)
-    killed = time.monotonic()
-    wait_until(
-        lambda: api.container("victim").get("ready") and api.container("victim")["containerID"] != first
-    )
-    assert time.monotonic() - killed < 3
+
+    def is_replaced(status: dict[str, Any]) -> bool:
+        assert status["state"].get("waiting", {}).get("reason") != "CrashLoopBackOff"
+        return bool(status.get("ready")) and status["containerID"] != first
+
+    wait_until(lambda: api.container("victim"), holds=is_replaced)
     assert api.container("victim")["restartCount"] == 1
     assert api.container("victim")["lastState"]["terminated"]["exitCode"] == 137
     api.delete("pods", "victim", 0)
@@ -362,18 +361,16 @@ def test_term_is_waited_for_and_kill_follows_the_grace(api: Any) -> None:
         "import signal, sys, time\nsignal.signal(signal.SIGTERM, lambda *_: sys.exit(0))\n"
         "print('listening', flush=True)\nwhile True: time.sleep(1)"
     )
-    api.run("polite", ["python", "-c", polite], terminationGracePeriodSeconds=20)
+    api.run("polite", ["python", "-c", polite], terminationGracePeriodSeconds=3600)
     api.run("stubborn", ["sleep", "1000"], terminationGracePeriodSeconds=1)
     wait_until(lambda: api.phase("polite") == api.phase("stubborn") == "Running")
     wait_until(lambda: "listening" in api.logs("polite"), "it has its handler")
     began = time.monotonic()
     api.delete("pods", "polite")
     api.delete("pods", "stubborn")
-    wait_until(lambda: api.pod("polite") is None)
-    polite_s = time.monotonic() - began
-    wait_until(lambda: api.pod("stubborn") is None)
-    assert polite_s < 5
-    assert 0.9 < time.monotonic() - began < 5
+    wait_until(lambda: api.pod("stubborn") is None, "it is killed before the default grace of 30 s", 8)
+    assert time.monotonic() - began > 0.9
+    wait_until(lambda: api.pod("polite") is None, "it ends long before its grace")
 
 
 def test_liveness_probe_restarts_and_readiness_probe_only_hides(api: Any) -> None:
@@ -429,21 +426,10 @@ def test_claim_keeps_its_data_over_the_pod_and_goes_with_the_claim(api: Any) -> 
 
 def test_followed_log_ends_with_the_container(api: Any) -> None:
     api.run("talker", ["sh", "-c", "for i in 1 2 3; do echo $i; sleep 0.3; done"])
-    lines: list[str] = []
-
-    def read() -> None:
-        deadline = time.monotonic() + 10
-        while time.monotonic() < deadline:
-            try:
-                lines.append(api.logs("talker", "?follow=true"))
-                return
-            except urllib.error.HTTPError:
-                time.sleep(0.05)
-
-    reader = threading.Thread(target=read)
-    reader.start()
-    reader.join(15)
-    assert lines == ["1\n2\n3\n"]
+    followed = wait_until(
+        lambda: api.logs("talker", "?follow=true"), holds=lambda _: True, ignoring=urllib.error.HTTPError
+    )
+    assert followed == "1\n2\n3\n"
 
 
 def test_node_selector_that_matches_nothing_keeps_the_pod_pending(api: Any) -> None:
@@ -477,7 +463,7 @@ def test_pages_reach_two_ports_from_local_pages_only(api: Any) -> None:
     def status(address: str, method: str = "GET", **headers: str) -> int:
         request = urllib.request.Request(address, headers=headers, method=method)
         try:
-            with urllib.request.urlopen(request, timeout=5) as answer:
+            with urllib.request.urlopen(request, timeout=MAX_WAIT_S) as answer:
                 return int(answer.status)
         except urllib.error.HTTPError as error:
             return error.code
@@ -491,7 +477,7 @@ def test_pages_reach_two_ports_from_local_pages_only(api: Any) -> None:
     assert status(f"{url}:7002/proxy/") == 403
     assert status(f"{url}:8080/proxy/", method="DELETE") == 405
     assert status(f"{api.info.pages_url}/api/v1/namespaces/default/secrets") == 404
-    with urllib.request.urlopen(api.info.pages_url, timeout=5) as answer:
+    with urllib.request.urlopen(api.info.pages_url, timeout=MAX_WAIT_S) as answer:
         shown = answer.read().decode()
     assert "/api/v1/namespaces/default/pods/page:8080/proxy/" in shown
     assert "port 8080, web" in shown
@@ -500,7 +486,7 @@ def test_pages_reach_two_ports_from_local_pages_only(api: Any) -> None:
 
 def test_the_worlds_front_has_its_shortest_address(api: Any) -> None:
     def shown() -> str:
-        with urllib.request.urlopen(f"{api.info.pages_url}/", timeout=5) as answer:
+        with urllib.request.urlopen(f"{api.info.pages_url}/", timeout=MAX_WAIT_S) as answer:
             return str(answer.read().decode())
 
     assert "Pages of the embedded world" in shown()
