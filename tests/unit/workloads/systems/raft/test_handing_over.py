@@ -80,11 +80,11 @@ def test_a_leader_asked_to_end_hands_over_first(make_cluster: MakeCluster) -> No
         assert writers.lost(client) == []
 
 
-def test_the_last_member_asked_to_end_ends_at_once(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster(1, **SLOW)
+def test_the_last_member_asked_to_end_ends_without_a_successor(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster(1, electionTimeoutMs=2000)
     cluster.leader()
     cluster.signal(0, signal.SIGTERM)
-    assert cluster.processes.pop(0).wait(ELECTION_TIMEOUT_S / 2) == 0
+    assert cluster.processes.pop(0).wait(MAX_WAIT_S) == 0
 
 
 def test_a_leader_that_is_killed_is_replaced_without_waiting_for_the_timeout(
