@@ -24,6 +24,7 @@ from faultlab_operator.scenario.reconciler import ScenarioReconciler
 from faultlab_operator.services import Services
 
 from tests.support.fake_kube import CachedKube
+from tests.support.polling import SLOWDOWN
 
 NAMESPACE = "lab"
 CLOCK = SystemClock()
@@ -217,7 +218,7 @@ class JudgeHere(JudgeProcess):
 
 
 async def run(lab: Lab, key: Key, reconciler: ScenarioReconciler, until: str = "Done") -> dict[str, Any]:
-    deadline = time.monotonic() + 30
+    deadline = time.monotonic() + 30 * SLOWDOWN
     while True:
         again = await reconciler.reconcile(key)
         status = lab.status(key)

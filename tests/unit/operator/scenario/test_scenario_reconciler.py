@@ -275,6 +275,7 @@ async def test_a_long_wait_for_a_system_reports_what_it_lacks(
     reconciler = ScenarioReconciler(lab.services, lab.store)
     await run(lab, key, reconciler, until="Healthy")
     for _ in range(3):
+        await asyncio.sleep(0.01)  # Virtual time passes only while the loop waits.
         await reconciler.reconcile(key)
     await reconciler.close()
     messages = [event.message for event in events_of(lab) if event.type == "NotReadyYet"]
