@@ -174,7 +174,7 @@ export class History {
     for (const hold of holds) by.set(hold.lock, [...(by.get(hold.lock) ?? []), holderName(id, hold)].sort());
     const known = this.locks.get(id) ?? [];
     const parts = this.systems.get(id)?.members?.flatMap((member) => member.part ?? []) ?? [];
-    this.locks.set(id, [...new Set([...known, ...parts, ...by.keys()])].sort());
+    this.locks.set(id, [...new Set([...parts, ...known, ...by.keys()])]);
     for (const lock of this.locks.get(id) ?? []) {
       const key = laneKey(id, `lock ${lock}`);
       const holders = by.get(lock) ?? [];

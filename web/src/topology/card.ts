@@ -76,6 +76,8 @@ export class SystemCard {
     const system = state.systems.get(id);
     if (!system) return;
     this.#gone.hidden = !gone;
+    // Beside an outcome, which pods were still ready at the end is of no interest.
+    this.#status.hidden = gone && !!this.#picture.summary;
     const scene: Scene<unknown> = {
       system, state, atMs, members: system.members ?? [], reported: state.logs.get(id) ?? {},
       memory: this.#recollection.at(marks, state.goneMs.get(id) ?? 0, atMs),

@@ -31,7 +31,7 @@ function drawLeases({ holders, leaseMs }: LockRow): Content {
 }
 
 function drawTokens({ holders, hasTokens, lastToken }: LockRow): Content {
-  if (!hasTokens) return [line("none", "warn"), remark("this lock has none")];
+  if (!hasTokens) return [line("none", "warn"), remark("not offered")];
   if (holders.length) return holders.map(({ token }) => line(token === undefined ? "–" : `token ${token}`));
   return lastToken === undefined ? [line("–", "plain")] : [line(`token ${lastToken}`, "plain"), remark("the last one seen")];
 }

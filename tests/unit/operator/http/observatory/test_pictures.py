@@ -185,7 +185,7 @@ async def test_a_viewer_who_comes_after_the_cleanup_sees_how_the_locks_compared(
         )
         assert rows == [
             "Lock | Held by | Lease left | Fencing token | Late writes | Two holders",
-            "redis, 1 server | nobody | –, of 2.0 s | none, this lock has none"
+            "redis, 1 server | nobody | –, of 2.0 s | none, not offered"
             " | ✗ 1 accepted, no token to check | never",
             "raft, 3 servers | ● client 2 | 1.5 s | token 9 | ✓ 1 refused, token 4 < 9 | never",
         ]
