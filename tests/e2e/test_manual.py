@@ -126,7 +126,9 @@ def test_your_own_client(reader: Reader) -> None:
 
 
 def test_published_findings(reader: Reader) -> None:
-    assert "P4 (lost update)" in reader.type("faultlab run mysql-lost-update --alternatives")
+    reader.type("faultlab run mysql-lost-update --alternatives")
+    verdicts = reader.folder.glob("results/mysql-lost-update-*/1-*/verdict.json")
+    assert "P4 (lost update)" in next(verdicts).read_text()
     reader.type("faultlab scenarios show mysql-lost-update > mine.yaml")
     reader.type("faultlab run mine.yaml --client examples/clients/mysql_list_append.py")
     assert last_verdict(reader)["programs"] == {"mysql": "mysql:8.4.2"}
@@ -137,10 +139,11 @@ def test_a_python_service(reader: Reader) -> None:
     start_with_kubectl(reader)
     reader.type("faultlab apply -f examples/bookshop/bookshop.yaml")
     reader.type("faultlab get pods -n bookshop")
-    said = reader.type(
+    reader.type(
         "faultlab run examples/bookshop/scenario.yaml --locustfile examples/bookshop/load/locustfile.py "
         "--junit junit.xml"
     )
+    said = json.dumps(last_verdict(reader)["tables"])
     assert "GET /books" in said
     assert "POST /quotes" in said
     assert "GET /docs" not in said
@@ -333,7 +336,8 @@ def test_converting_a_workflow(reader: Reader) -> None:
         "    @task\n"
         "    def look(self): self.client.get('/', name='mine')\n"
     )
-    assert "GET mine" in reader.type("faultlab run scenario.yaml --locustfile locustfile.py")
+    reader.type("faultlab run scenario.yaml --locustfile locustfile.py")
+    assert "GET mine" in json.dumps(last_verdict(reader)["tables"])
 
 
 def test_installing_the_plugin(reader: Reader) -> None:

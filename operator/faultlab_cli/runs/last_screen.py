@@ -119,7 +119,7 @@ def _story(verdict: VerdictDocument, lesson: Lesson) -> Iterator[Paragraph]:
     if lesson.cause:
         yield Paragraph(indent, lesson.cause, _Priority.CAUSE, "remark")
     for remark in lesson.remarks:
-        if remark not in verdict.notes:
+        if remark not in (*verdict.notes, *lesson.remarks_in_checks):
             yield Paragraph(indent, remark, _Priority.REMARK, "remark")
     for warning in (*verdict.substitutions, *verdict.notes):
         yield Paragraph(indent, warning, _Priority.WARNING, "note", style="yellow")
@@ -138,6 +138,8 @@ def _checks(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
         label = Text.assemble("  ", MARKS[state], " ", name, "  ")
         priority = _check_priority(check, position)
         share = 2 if priority is _Priority.LEADING_CHECK else 1
+        if position == 0 and state in ("fail", "unknown"):  # Its message is the reason for the verdict.
+            share = MAX_REASON_LINES
         yield Paragraph(label, check.message, priority, CHECK_KINDS[state], share)
 
 
@@ -161,7 +163,10 @@ def _ending(
 
 def _reasons(verdict: VerdictDocument) -> Iterator[Paragraph]:
     """Yields the doubts about the run. In a Fail they did not decide the verdict."""
-    for position, reason in enumerate(_reasons_beyond_checks(verdict)):
+    reasons = _reasons_beyond_checks(verdict)
+    if verdict.verdict == "Inconclusive" and not reasons:
+        reasons = [DOUBTS[name].condition for name in verdict.doubts if name in DOUBTS]
+    for position, reason in enumerate(reasons):
         if verdict.verdict != "Inconclusive":
             yield Paragraph(_label("Also"), reason, _Priority.FURTHER_STEP, "reason")
         elif position == 0:
@@ -187,7 +192,7 @@ def _remedies(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
     remedies = [doubt.remedy for doubt in doubts]
     undecided = [check.check for check in verdict.checks if check.result == "unknown" and check.check]
     if undecided and not doubts:
-        remedies.append(f"`faultlab explain {undecided[0]}` says what the check needs; then run it again")
+        remedies.append(f"supply what the check marked ? lacked; `faultlab explain {undecided[0]}` describes it")
     if not remedies:  # The verdicts of earlier releases do not name their doubts.
         remedies.append(INTERRUPTED.remedy)
     # Many reasons end with their remedy. One line is allowed for what wrapping wastes.

@@ -1,11 +1,10 @@
-"""The live view of a run: what the operator serves, drawn for a terminal, or printed line by line.
+"""The live view of a run: what the operator serves, drawn as a panel for a terminal.
 
-On a terminal a panel is redrawn in place and every event goes above it, where it stays. Without
-one (a pipe, CI) only the lines are printed.
+The panel is redrawn in place, and the lines of `event_log` go above it, where they stay. Without a terminal
+(a pipe, CI) only those lines are printed.
 """
 
 from collections import deque
-from datetime import datetime
 
 from rich.columns import Columns
 from rich.console import Console, Group, RenderableType
@@ -16,11 +15,10 @@ from rich.text import Text
 
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.member import MemberStatus
-from faultlab.contract.run import CutEdge, LiveView, RunEvent
-from faultlab.contract.wording import weighed
+from faultlab.contract.run import CutEdge, LiveView
 from faultlab.masking import mask_text
 from faultlab_cli.terminal.escaping import escape_controls, single_line
-from faultlab_operator.common.formatting import counted, milliseconds
+from faultlab_operator.common.formatting import counted, format_progress, milliseconds
 
 PHASES = ("Deploy", "Healthy", "WarmUp", "Fault", "Heal", "Settle", "FinalRead", "Check")
 HANGING_MS = 1000
@@ -68,50 +66,9 @@ class LiveScreen:
             self._throughput.append(view.load.window.ok)
 
 
-class EventLog:
-    """Prints one line for an event, unless it is one of the many that only files keep.
-
-    What a member says again in one term is left out: one that is cut off campaigns several times a second.
-    """
-
-    def __init__(self, console: Console) -> None:
-        self._console = console
-        self._printed_events: set[tuple[str | None, int, str]] = set()
-        self._over = False
-
-    def print(self, event: RunEvent) -> None:
-        event = weighed(event)
-        if self._over:
-            return  # what members say while they are taken down
-        self._over = event.type == "PhaseChanged" and event.subject == "Done"
-        if event.weight not in ("alarm", "news"):
-            return
-        if event.term is not None:
-            event_key = (event.subject, event.term, event.message)
-            if event_key in self._printed_events:
-                return
-            self._printed_events.add(event_key)
-        _print_event(self._console, event)
-
-
 def print_title(console: Console, title: str) -> None:
     """Says what a run is about, as it begins."""
     console.print(Text(single_line(mask_text(title)), style="bold"))
-
-
-def _print_event(console: Console, event: RunEvent) -> None:
-    clock = (
-        datetime.fromisoformat(event.wall_time.replace("Z", "+00:00")).astimezone().strftime("%H:%M:%S.%f")
-    )
-    moment = Text(clock[:-3], style="dim")
-    style = EVENT_STYLES.get(event.type, "yellow" if event.source == "member" else "default")
-    message = Text(single_line(event.message), style=ALARM_STYLE if event.weight == "alarm" else style)
-    if not console.is_terminal:
-        console.print(Text("  ").join((moment, message)), soft_wrap=True)
-        return
-    line = Table.grid(padding=(0, 2))
-    line.add_row(moment, message)
-    console.print(line)
 
 
 def _phases(view: LiveView) -> RenderableType:
@@ -127,7 +84,7 @@ def _phases(view: LiveView) -> RenderableType:
             phase, style="bold reverse" if number == reached else "green" if number < reached else "dim"
         )
     total = max(view.expected_ms, 1)
-    spent = Text(f"{view.elapsed_ms / 1000:.0f} s of about {view.expected_ms / 1000:.0f} s", style="dim")
+    spent = Text(format_progress(view.elapsed_ms, view.expected_ms), style="dim")
     bar = Table.grid(padding=(0, 2))
     bar.add_row(ProgressBar(total=total, completed=min(view.elapsed_ms, total), width=50), spent)
     return Group(line, bar)

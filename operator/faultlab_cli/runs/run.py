@@ -26,7 +26,8 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import artifacts, ci
 from faultlab_cli.runs.artifacts import EXIT_CODES
-from faultlab_cli.runs.live import EventLog, LiveScreen, print_title
+from faultlab_cli.runs.event_log import EventLog
+from faultlab_cli.runs.live import LiveScreen, print_title
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.terminal.browser import browser_at_hand, open_beside
 from faultlab_operator.common.masking import Secrets
@@ -127,11 +128,13 @@ class RunningScenario:
         console, log = self._console, EventLog(self._console)
         live = Live(console=console, auto_refresh=False, transient=True) if console.is_terminal else None
         with live or contextlib.nullcontext():
-            for view in self._views():
-                for event in () if _never_began(view) else view.events:
-                    log.print(event)
-                if live:
-                    live.update(screen.render(view), refresh=True)
+            try:
+                for view in self._views():
+                    log.add(() if _never_began(view) else view.events, time.monotonic())
+                    if live:
+                        live.update(screen.render(view), refresh=True)
+            finally:
+                log.flush()
         return view
 
     def _views(self) -> Iterator[LiveView]:

@@ -15,7 +15,7 @@ from faultlab.contract.lesson import Lesson, Tone
 from faultlab.contract.run import PartRecord, VerdictDocument
 from faultlab_cli.runs.heat import print_heat
 from faultlab_cli.terminal.fitted_table import fitted_table
-from faultlab_operator.common.formatting import milliseconds, quantity
+from faultlab_operator.common.formatting import quantity
 from faultlab_operator.common.presentation import (
     REMEDIES_HEADING,
     CheckState,
@@ -86,8 +86,6 @@ def print_verdict(
         line = Text(f"  {mark} ", style=style)
         line.append(f"{check.name}", style="bold")
         line.append(f"  {check.message}" if check.message else "")
-        if check.operations and verdict.service is None:
-            line.append(f"  ({check.operations:,} checked, {milliseconds(check.time_ms)})", style="dim")
         console.print(line)
         proof = evidence_tables(check.evidence, REQUESTS_SHOWN)
         if proof and proof in shown:

@@ -21,13 +21,14 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.outputs import check_folder
 from faultlab_cli.runs import ci
 from faultlab_cli.runs.artifacts import default_folder, verdict_in
-from faultlab_cli.runs.live import EventLog, print_title
+from faultlab_cli.runs.event_log import EventLog
+from faultlab_cli.runs.live import print_title
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.runs.run import namespace_for
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.world import SimulatedWorld, only_cluster
 from faultlab_operator.children.validation_messages import model_problem
-from faultlab_operator.common.times import parse_time
+from faultlab_operator.common.times import NS_PER_S, parse_time, wall_ns
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.recorder import Recorder
 from faultlab_operator.scenario.collection.run_events import record_step
@@ -47,15 +48,21 @@ class PrintingRecorder(Recorder):
     """Writes events and prints those that people want to see."""
 
     def __init__(self, directory: Path, console: Console) -> None:
-        super().__init__(directory)
         self._log = EventLog(console)
+        super().__init__(directory)
 
     def add(self, *arguments: Any, **fields: Any) -> RunEvent | None:
         """Records an entry of the simulated run."""
         event = super().add(*arguments, **fields)
         if event is not None:
-            self._log.print(event)
+            self._log.add([event], wall_ns(event.wall_time) / NS_PER_S)
+            if event.type == "PhaseChanged" and event.subject == "Check":
+                self._log.flush()  # Virtual time stands still while the judge works.
         return event
+
+    def close(self) -> None:
+        self._log.flush()
+        super().close()
 
 
 def simulate_scenario(

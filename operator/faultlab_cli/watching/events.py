@@ -1,10 +1,8 @@
 """`faultlab events`: the lab's events, line by line."""
 
-import heapq
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable
 from datetime import datetime
-from itertools import count
 from math import ceil
 from pathlib import Path
 from typing import Final
@@ -20,6 +18,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
 from faultlab_cli.terminal.documents import Output, to_yaml
 from faultlab_cli.terminal.escaping import escape_json, single_line
+from faultlab_cli.terminal.in_order import InOrder
 from faultlab_cli.watching.stream import KEPT_S, Connection, Feed, follow, until_now
 from faultlab_cli.watching.words import MarkExtractor, namespace_of
 
@@ -76,7 +75,8 @@ def following(
     trouble: Callable[[str], None],
 ) -> None:
     """The same, and whatever happens from then on, until it is interrupted."""
-    feed, extractor, waiting = Feed(follow(operator, back_s)), None, InOrder(HOLD_S)
+    feed, extractor = Feed(follow(operator, back_s)), None
+    waiting: InOrder[Mark] = InOrder(HOLD_S, lambda mark: mark.at_ms)
     while True:
         for news in feed.take(HOLD_S / 4):
             if isinstance(news, Connection):
@@ -108,23 +108,6 @@ def seconds_back(since: str) -> int:
 def print_trouble(trouble: str) -> None:
     """Prints a problem to standard error, apart from the events."""
     typer.echo(f"No news: {single_line(trouble)}" if trouble else "Reconnected to the lab.", err=True)
-
-
-class InOrder:
-    """Gives marks back in the order of their time, once each has waited for those that come late."""
-
-    def __init__(self, hold_s: float) -> None:
-        self._hold_s = hold_s
-        self._marks: list[tuple[int, int, float, Mark]] = []
-        self._number = count()
-
-    def add(self, marks: Iterable[Mark], now_s: float) -> None:
-        for mark in marks:
-            heapq.heappush(self._marks, (mark.at_ms, next(self._number), now_s, mark))
-
-    def ripe(self, now_s: float) -> Iterator[Mark]:
-        while self._marks and self._marks[0][2] <= now_s - self._hold_s:
-            yield heapq.heappop(self._marks)[3]
 
 
 def printer(console: Console, *, namespaces: bool = False) -> Show:

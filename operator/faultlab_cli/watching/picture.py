@@ -9,7 +9,7 @@ from rich.text import Text
 from faultlab.contract.observatory import Fault, Load, Member, Run, Slice, System
 from faultlab_cli.terminal.escaping import single_line
 from faultlab_cli.watching.state import Condition, LabState
-from faultlab_operator.common.formatting import counted
+from faultlab_operator.common.formatting import counted, format_progress
 
 SLOT_MS: Final = 1000
 """The time covered by one column of a lane."""
@@ -105,9 +105,7 @@ def _run(run: Run, now_ms: int) -> Text:
         return line.append(f"  {single_line('; '.join(run.reasons))}" if run.reasons else "")
     line.append(run.phase, "bold")
     if run.began_ms is not None:
-        spent = max(now_ms - run.began_ms, 0) / 1000
-        whole = f" of about {run.expected_ms / 1000:.0f} s" if run.expected_ms else ""
-        line.append(f"  {spent:.0f} s{whole}", "dim")
+        line.append(f"  {format_progress(max(now_ms - run.began_ms, 0), run.expected_ms)}", "dim")
     return line
 
 

@@ -48,6 +48,16 @@ def milliseconds(length_ms: float) -> str:
     return f"{length_ms:.1f} ms" if 0 < length_ms < 9.95 else f"{length_ms:,.0f} ms"
 
 
+def format_progress(elapsed_ms: int, expected_ms: int | None) -> str:
+    """`12 s of about 40 s`. An estimate that has been exceeded is not shown."""
+    elapsed = f"{elapsed_ms / 1000:.0f} s"
+    if not expected_ms:
+        return elapsed
+    if elapsed_ms > expected_ms:
+        return f"{elapsed}, taking longer"
+    return f"{elapsed} of about {expected_ms / 1000:.0f} s"
+
+
 def number(value: float) -> str:
     """`1,200`."""
     return f"{value:,.0f}"

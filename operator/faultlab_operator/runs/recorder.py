@@ -171,7 +171,9 @@ class Recorder:
 
 
 def _identity(event: RunEvent) -> _Identity:
-    about = event.detail if event.facts is None else msgspec.json.encode(event.facts).decode()
+    # An event about a fault or the load is derived again and again, and its facts may change in between.
+    has_fixed_facts = event.facts is not None and event.source not in ("fault", "load")
+    about = msgspec.json.encode(event.facts).decode() if has_fixed_facts else event.detail
     return (
         event.source, event.type, event.subject, event.wall_time, event.incarnation, event.term, event.index,
         about, event.role, event.message if event.source == "scenario" else "",

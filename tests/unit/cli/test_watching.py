@@ -30,8 +30,9 @@ from faultlab.contract.observatory import (
 )
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
+from faultlab_cli.terminal.in_order import InOrder
 from faultlab_cli.watching import stream
-from faultlab_cli.watching.events import InOrder, printer, seconds_back
+from faultlab_cli.watching.events import printer, seconds_back
 from faultlab_cli.watching.picture import draw
 from faultlab_cli.watching.screen import Clock, keyboard
 from faultlab_cli.watching.state import LabState, condition_of, in_namespace
@@ -216,7 +217,7 @@ def test_what_a_member_says_all_the_time_is_reported_again_only_after_a_silence(
 
 
 def test_late_marks_find_their_place() -> None:
-    waiting = InOrder(hold_s=1.0)
+    waiting = InOrder(hold_s=1.0, time_of=lambda mark: mark.at_ms)
     waiting.add([Mark(20, "b", "")], now_s=0.0)
     waiting.add([Mark(10, "a", "")], now_s=0.5)
     assert not list(waiting.ripe(0.9))

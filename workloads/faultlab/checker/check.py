@@ -120,7 +120,7 @@ def check(
 
 
 def _ordered(count: int, keys: int) -> str:
-    return f"{operations_of(count)} on {keys} key{'s' * (keys != 1)} have an order"
+    return f"{operations_of(count)} on {keys:,} key{'s' * (keys != 1)} have an order"
 
 
 def _buffered(events: Iterable[Event]) -> Iterable[Event]:

@@ -93,7 +93,7 @@ _SILENT = ("write", "put", "append", "delete", "acquire", "release")
 
 def operations_of(count: int) -> str:
     """`1 operation`, `2 operations`."""
-    return f"{count} operation{'s' * (count != 1)}"
+    return f"{count:,} operation{'s' * (count != 1)}"
 
 
 def explain(

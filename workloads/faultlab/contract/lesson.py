@@ -76,3 +76,5 @@ class Lesson(msgspec.Struct, frozen=True, rename="camel"):
     """A sentence for damage that none of `remedies` prevents."""
     figures: tuple[Figure, ...] = ()
     """Only those that could be stated, the most telling first. The report's tiles are the first six."""
+    remarks_in_checks: tuple[str, ...] = ()
+    """The `remarks` whose facts are also in a check's message. A view that shows both leaves these out."""

@@ -330,6 +330,9 @@ class LoadChange(msgspec.Struct, frozen=True, rename="camel"):
     """The duration of a change that ended by itself."""
     blocker: Blocker | None = None
     """For `heldUp` by `file`."""
+    old_rate: float | None = None
+    new_rate: float | None = None
+    """Operations per second, for a `rate` by `lab` or `spec`. None for a closed loop."""
 
     @property
     def from_outside(self) -> bool:

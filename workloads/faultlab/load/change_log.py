@@ -29,6 +29,9 @@ BY: Final = {
     "file": "at the wish of its locustfile",
 }
 
+_Rates = tuple[float | None, float | None]
+"""The operations per second before and after a change."""
+
 
 class ChangeLog:
     """Keeps the changes of one load. `clock` is the history's, in nanoseconds; `start_ns` is its 0."""
@@ -65,21 +68,28 @@ class ChangeLog:
             if stall not in self.changes and len(self.changes) < MAX_CHANGES // 2:
                 self.changes.append(stall)
 
-    def note(self, what: Any, by: Any, description: str) -> None:
+    def note(self, what: Any, by: Any, description: str, rates: _Rates = (None, None)) -> None:
         """Records a LoadChange. `description` continues "the load", as in `was stopped`."""
         # A shape may go on for ever, and must leave room for what others do.
         most = MAX_CHANGES // 2 if by == "plan" and what != "ended" else MAX_CHANGES
         if len(self.changes) < most:
-            self._add(what, by, f"{description} {BY[by]}", self._clock())
+            self._add(what, by, f"{description} {BY[by]}", self._clock(), rates=rates)
 
     def _add(
-        self, what: Any, by: Any, text: str, at_ns: int, lasted_ns: int = 0, blocker: Blocker | None = None
+        self,
+        what: Any,
+        by: Any,
+        text: str,
+        at_ns: int,
+        lasted_ns: int = 0,
+        blocker: Blocker | None = None,
+        rates: _Rates = (None, None),
     ) -> None:
         time_ns = at_ns - self._start_ns
         then = self._now() - timedelta(microseconds=(self._clock() - at_ns) // 1000)
         wall_time = then.isoformat(timespec="microseconds").replace("+00:00", "Z")
         message = f"the load {text}, {time_ns / 1e9:.1f} s after its start (at {then:%H:%M:%S} UTC)"
-        self.changes.append(LoadChange(what, by, time_ns, wall_time, message, lasted_ns, blocker))
+        self.changes.append(LoadChange(what, by, time_ns, wall_time, message, lasted_ns, blocker, *rates))
 
     def events(self) -> Iterator[Event]:
         """Yields the changes as history events, in the order of time."""

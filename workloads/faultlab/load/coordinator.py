@@ -212,7 +212,8 @@ class Coordinator(Generic[WorkerT]):
             self.begun_ns = time.monotonic_ns()
         if self.rate != before:
             why = "" if by == "spec" else " (this machine did not manage more)"
-            self._change_log.note("rate", by, f"was changed from {_rate(before)} to {_rate(self.rate)}{why}")
+            description = f"was changed from {_rate(before)} to {_rate(self.rate)}{why}"
+            self._change_log.note("rate", by, description, (before, self.rate))
             self._follow()
         if offer.users is not None and not self._shaped_by:
             self.users_asked(offer.users, by)

@@ -34,17 +34,23 @@ def compose(
     advice, no_remedy = remedies(
         record.scenario, spec, [check.anomaly for check in checks if check.anomaly and occurred(check)]
     )
+    remarks = _remarks(story, damaged, cause)
+    decided = {check.check for check in checks if check.result != "unknown"}
+    measured = {
+        remark.text for remark in story.remarks if remark.measured_by and remark.measured_by in decided
+    }
     return Lesson(
         title=spec.title or record.scenario,
         tone=tone(verdict, checks),
         happened=happened(verdict, checks),
         cause=cause.text,
         blamed=cause.faults,
-        remarks=_remarks(story, damaged, cause),
+        remarks=remarks,
         why=_why(spec) if tone(verdict, checks) == "shown" else "",
         remedies=advice,
         no_remedy=no_remedy,
         figures=tuple(figures),
+        remarks_in_checks=tuple(remark for remark in remarks if remark in measured),
     )
 
 

@@ -6,7 +6,7 @@ or if requests hung: users who wait send nothing, and the service is to blame fo
 
 from typing import Final, Literal, NamedTuple
 
-from faultlab_operator.common.formatting import counted, duration, percent
+from faultlab_operator.common.formatting import counted, duration, milliseconds, percent
 from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.figures.bounds import describe_bounds
 from faultlab_operator.judge.steady.catalog import check_of, needed_requests, tolerated_share
@@ -74,8 +74,16 @@ class Bounds:
             holds, is_evident, text = False, True, f"{text}, but {hang}"
         if not self._is_proven(tally, count, holds=holds, is_evident=is_evident):
             return Finding("unknown", f"{too_few(count, needed, during)} ({text}){_unlisted(tally)}")
-        message = f"{text}; {describe_bounds(entry)} expected{_unlisted(tally)}"
+        message = f"{text}; {self._describe_bounds()} expected{_unlisted(tally)}"
         return Finding("pass" if holds else "fail", message, self._limit_ns, seems_to_hold and not holds)
+
+    def _describe_bounds(self) -> str:
+        """Returns the bounds in the notation of the figure beside them: `at most 5%`, not `at most 0.05`."""
+        if self._entry.relative_to or self._figure == "throughput":
+            return describe_bounds(self._entry)
+        format_bound = milliseconds if self._figure in LATENCIES else _exact_percent
+        bounds = {"at least": self._least, "at most": self._most}
+        return " and ".join(f"{words} {format_bound(bound)}" for words, bound in bounds.items() if bound is not None)
 
     def _is_proven(self, tally: Tally, count: int, *, holds: bool, is_evident: bool) -> bool:
         """Whether `count` requests are enough for the result. `is_evident`: a hang or an outage shows it."""
@@ -156,6 +164,11 @@ def _bound(entry: ExpectEntry, field: str, unit: float) -> float | None:
         return None
     is_time = check_of(entry) == "p99" and not entry.relative_to
     return Duration(text).ms if is_time else float(text) * unit
+
+
+def _exact_percent(share: float) -> str:
+    """Unlike `percent`, this does not round a bound such as 99.99%."""
+    return f"{share * 100:g}%"
 
 
 def too_few(count: int, needed: int, period: str) -> str:

@@ -47,6 +47,8 @@ class Remark(NamedTuple):
     """The fault that it is about, if it makes sense only after that fault's description."""
     incidental: bool = False
     """Whether it only says who was served. Beside damage that is off the point, and reads like its cause."""
+    measured_by: str = ""
+    """The check whose message states the same time, if the scenario expects that check."""
 
 
 class Story(NamedTuple):
@@ -143,7 +145,11 @@ def _remarks_on_faults(chapters: Sequence[_Chapter]) -> Iterator[Remark]:
     for chapter in chapters:
         for text in filter(None, (chapter.result, chapter.sides)):
             incidental = text == chapter.sides or not any(chapter.severity)
-            yield Remark(text, fault=chapter.fault, incidental=incidental)
+            has_takeover, outage_ns, _ = chapter.severity
+            measured_by = ""
+            if text != chapter.sides and (has_takeover or outage_ns):
+                measured_by = "failover" if has_takeover else "unavailability"
+            yield Remark(text, fault=chapter.fault, incidental=incidental, measured_by=measured_by)
 
 
 def describe_existing(record: RunRecord) -> list[str]:

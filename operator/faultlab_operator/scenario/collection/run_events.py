@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from datetime import timedelta
 from typing import Final
 
+from faultlab.contract.facts.run import LoadAdjustment
 from faultlab.contract.locustfile.settings import describe_set_aside
 from faultlab.contract.member import Weight
 from faultlab.contract.replacement import Replacement
@@ -18,6 +19,7 @@ from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.story.topology import describe_links
 from faultlab_operator.runs.record import ABORTED
 from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.scenario.collection.fault_effect import effect_of
 from faultlab_operator.scenario.fault_length import describe_shortfall, extensions_s, needed_operations
 from faultlab_operator.scenario.manifests import fault_name
 from faultlab_operator.scenario.resource import Scenario
@@ -58,7 +60,15 @@ def _record_reasons(
     """Records the load's changes, and those of the new `reasons` that do not repeat one of them."""
     changes = load.status.changes if load.status is not None else ()
     for change in changes:
-        recorder.add("load", "LoadChanged", change.message, change.wall_time, subject=scenario.metadata.name)
+        facts = LoadAdjustment(change.what, change.by, change.old_rate, change.new_rate, change.lasted_ns)
+        recorder.add(
+            "load",
+            "LoadChanged",
+            change.message,
+            change.wall_time,
+            subject=scenario.metadata.name,
+            facts=facts.as_json(),
+        )
     known_changes = {change.message for change in changes}
     for reason in reasons:
         if reason not in known_changes:
@@ -95,7 +105,7 @@ def _record_fault_lengths(recorder: Recorder, scenario: Scenario, seen: Observat
 def _record_load(recorder: Recorder, scenario: Scenario, load: LoadSeen, now: str) -> None:
     status = load.status
     if status is not None and status.phase in _LOAD_EVENTS:
-        counts = f"{status.ok} ok, {status.fail} failed, {status.info} unknown"
+        counts = f"{status.ok:,} ok, {status.fail:,} failed, {status.info:,} unknown"
         if load.of_requests:  # Which of them failed depends on `failures`.
             counts = counted(status.ok + status.fail + status.info, "request")
         message = f"the load is {status.phase}: {counts}"
@@ -132,6 +142,7 @@ def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
     # A fault that waits for a moment has no final onset until it has hit all its targets.
     waiting = record.when and not (record.observed_at or record.healed_at)
     unready = record.replacement is not None and record.replacement.unready
+    effect = effect_of(record)
     for type_, moment, message in (
         ("Selected", fault.selected_at, f"{record.name} is about to begin: it {does}"),
         ("Injected", None if waiting else record.onset, f"{record.name} {does}"),
@@ -144,7 +155,16 @@ def record_fault(recorder: Recorder, fault: FaultSeen, now: str) -> None:
         ("HealVerified", record.heal_verified_at, f"probes confirm that {record.name} has healed"),
     ):
         if moment is not None:
-            recorder.add("fault", type_, message, moment, subject=record.name, detail=_edges(type_, record))
+            facts = effect.as_json() if effect is not None and type_ in effect.EVENTS else None
+            recorder.add(
+                "fault",
+                type_,
+                message,
+                moment,
+                subject=record.name,
+                detail=_edges(type_, record),
+                facts=facts,
+            )
     _record_impact(recorder, record, now)
     if record.replacement is not None:
         _record_replacement(recorder, record.name, record.replacement)

@@ -124,7 +124,7 @@ def test_a_remedy_that_its_reason_states_is_not_repeated() -> None:
 
 def test_an_undecided_check_has_a_remedy() -> None:
     lines = screen(verdict_of("Inconclusive", [check("failover", "unknown")]))
-    assert lines[-2].startswith("  Remedy  `faultlab explain failover`")
+    assert re.fullmatch("  Remedy  .*`faultlab explain failover`.*", lines[-2])
     assert lines[-1].endswith(": failover could not be decided.")
 
 

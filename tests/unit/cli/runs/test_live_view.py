@@ -2,22 +2,20 @@
 
 import io
 from pathlib import Path
-from typing import get_args
 
 from rich.console import Console
 
 from faultlab.contract.load import LoadStatus, LoadWindow
-from faultlab.contract.member import RaftStatus, Weight
+from faultlab.contract.member import RaftStatus
 from faultlab.contract.run import (
     CheckRecord,
     CutEdge,
     LiveView,
     MemberView,
     OperationCounts,
-    RunEvent,
     VerdictDocument,
 )
-from faultlab_cli.runs.live import EventLog, LiveScreen
+from faultlab_cli.runs.live import LiveScreen
 from faultlab_cli.runs.summary import print_verdict
 
 NOW = "2026-01-01T10:00:00.000000Z"
@@ -92,29 +90,17 @@ def test_the_panel_shows_phase_members_cuts_and_load() -> None:
         assert shown in text
 
 
+def test_a_run_that_outlasts_its_estimate_does_not_show_the_estimate() -> None:
+    console, out = _console()
+    console.print(LiveScreen("s").render(_view(elapsed_ms=49_000, expected_ms=36_000)))
+    assert "49 s, taking longer" in out.getvalue()
+    assert "36" not in out.getvalue()
+
+
 def test_the_panel_is_shown_before_anything_has_started() -> None:
     console, out = _console()
     console.print(LiveScreen("s").render(_view(phase="Pending", members=(), cut_edges=(), load=None)))
     assert "no load yet" in out.getvalue()
-
-
-def test_every_event_is_a_line_but_those_that_only_files_keep() -> None:
-    console, out = _console()
-    log = EventLog(console)
-    for number, weight in enumerate(get_args(Weight)):
-        log.print(RunEvent(number, NOW, "member", "AnyType", f"said as {weight}", weight=weight))
-    output = [line.partition("said as ")[2] for line in out.getvalue().splitlines()]
-    assert output == ["alarm", "news"]
-
-
-def test_what_a_member_says_again_in_one_term_is_reported_once() -> None:
-    console, out = _console()
-    log = EventLog(console)
-    for number, term in enumerate((2, 2, 2, 3)):
-        campaign = RunEvent(number, NOW, "member", "ElectionStarted", f"campaign in {term}", term=term)
-        log.print(campaign)
-    assert out.getvalue().count("campaign in 2") == 1
-    assert out.getvalue().count("campaign in 3") == 1
 
 
 def test_the_verdict_shows_reasons_numbers_checks_and_where_the_report_is(tmp_path: Path) -> None:
@@ -174,19 +160,6 @@ def test_a_member_that_has_not_started_yet_is_not_called_unreachable() -> None:
         console, out = _console()
         console.print(LiveScreen("s").render(_view(phase=phase, members=members, cut_edges=())))
         assert shown in out.getvalue()
-
-
-def test_a_long_event_is_folded_between_words_beside_its_time_on_a_terminal_only() -> None:
-    event = RunEvent(1, NOW, "fault", "Interrupted", "the lease of the fault ran out before it was renewed")
-    shown = {}
-    for terminal in (True, False):
-        out = io.StringIO()
-        EventLog(Console(file=out, width=40, force_terminal=terminal, color_system=None)).print(event)
-        shown[terminal] = [line.rstrip() for line in out.getvalue().splitlines()]
-    assert len(shown[False]) == 1
-    assert all(line.startswith(" " * 14) for line in shown[True][1:])
-    assert len(shown[True]) > 1
-    assert " ".join(line[14:] for line in shown[True]) == event.message
 
 
 def test_the_panel_of_a_service_shows_pods_and_requests_that_hang() -> None:

@@ -12,7 +12,7 @@ from rich.console import Console
 
 from faultlab.contract.member import MemberEvent
 from faultlab.contract.wording import worded
-from faultlab_cli.runs.live import EventLog
+from faultlab_cli.runs.event_log import EventLog
 from faultlab_operator.runs.record import read_run_events
 from faultlab_operator.runs.recorder import Recorder
 
@@ -39,8 +39,8 @@ def test_a_released_members_events_enter_a_run_as_that_release_wrote_them(tmp_pa
 def test_a_terminal_shows_of_a_released_run_what_that_release_showed() -> None:
     out = io.StringIO()
     log = EventLog(Console(file=out, width=140, force_terminal=False, color_system=None))
-    for event in read_run_events(RELEASED):
-        log.print(event)
+    log.add(read_run_events(RELEASED), 0)
+    log.flush()
     quiet = {"Started", "RoleChanged", "LeaderKnown", "Applied"}
     shown = [event.message for event in read_run_events(RELEASED) if event.type not in quiet]
     assert [line.partition("  ")[2] for line in out.getvalue().splitlines()] == shown

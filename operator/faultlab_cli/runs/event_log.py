@@ -1,0 +1,177 @@
+"""The live log of a run: one line for each event worth reading, in the order of time.
+
+The run's `events.ndjson` has all events, and `faultlab events --run FOLDER` prints them.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import datetime
+from math import inf
+from typing import Final
+
+from msgspec.structs import replace
+from rich.console import Console
+from rich.table import Table
+from rich.text import Text
+
+from faultlab.contract.facts import facts_of
+from faultlab.contract.facts.run import FaultEffect, LoadAdjustment
+from faultlab.contract.run import RunEvent
+from faultlab.contract.wording import weighed
+from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES
+from faultlab_cli.terminal.escaping import single_line
+from faultlab_cli.terminal.in_order import InOrder
+from faultlab_operator.common.formatting import duration, names, number
+from faultlab_operator.common.times import wall_ns
+from faultlab_operator.common.workloads import MAX_NAMED
+
+HOLD_S: Final = 1.0
+"""How long a line waits for earlier events, which reach the operator from several pods."""
+_REDUNDANT: Final = {
+    ("fault", "Selected"),
+    ("fault", "EffectObserved"),
+    ("fault", "HealVerified"),
+    ("load", "LoadFinishing"),
+}
+"""The source and type of events that announce or confirm another event."""
+_CAMPAIGNING: Final = {"ElectionStarted", "LeaderLost", "RoleChanged"}
+_STARTING_PHASES: Final = {"Deploy", "Healthy"}
+_ROUTINE: Final = {"LoadStarted", "LoadFinished", "Measured"}
+"""The events that get no colour. Any other event without a style of its own may be a warning."""
+
+
+class EventLog:
+    """Prints a run's events. Call `flush` at the end."""
+
+    def __init__(self, console: Console) -> None:
+        self._console = console
+        self._waiting: InOrder[RunEvent] = InOrder(HOLD_S, lambda event: wall_ns(event.wall_time))
+        self._editor = _Editor()
+        self._latest_ns = 0
+
+    def add(self, events: Iterable[RunEvent], now_s: float) -> None:
+        """Queues these events, and prints those that have waited long enough. Any clock can give `now_s`."""
+        weighed_events = map(weighed, events)
+        self._waiting.add((event for event in weighed_events if event.weight in ("alarm", "news")), now_s)
+        self._print_ripe(now_s)
+
+    def flush(self) -> None:
+        """Prints all events that are still waiting."""
+        self._print_ripe(inf)
+
+    def _print_ripe(self, now_s: float) -> None:
+        for event in self._waiting.ripe(now_s):
+            for edited in self._editor.edit(event):
+                self._print(edited)
+
+    def _print(self, event: RunEvent) -> None:
+        time_ns, text = wall_ns(event.wall_time), single_line(event.message)
+        clock = datetime.fromisoformat(event.wall_time).astimezone().strftime("%H:%M:%S.%f")[:-3]
+        if time_ns < self._latest_ns:  # It came too late to be sorted in, and times must not run backwards.
+            clock, text = " " * len(clock), f"{text} (reported late; it happened at {clock})"
+        self._latest_ns = max(self._latest_ns, time_ns)
+        style = EVENT_STYLES.get(event.type, "default" if event.type in _ROUTINE else "yellow")
+        cells = Text(clock, "dim"), Text(text, ALARM_STYLE if event.weight == "alarm" else style)
+        if not self._console.is_terminal:
+            self._console.print(Text("  ").join(cells), soft_wrap=True)
+            return
+        line = Table.grid(padding=(0, 2))
+        line.add_column(min_width=len(clock))
+        line.add_row(*cells)
+        self._console.print(line)
+
+
+class _Editor:
+    """Drops the events that repeat others, and rewords the rest for somebody who watches the run."""
+
+    def __init__(self) -> None:
+        self._phase: str | None = None
+        self._fault_labels: dict[str, str] = {}
+        self._onsets: dict[str | None, RunEvent] = {}
+        self._said_in_term: set[tuple[str | None, int, str]] = set()
+        self._lowered_rates: tuple[float, float] | None = None
+        self._has_stalled = False
+
+    def edit(self, event: RunEvent) -> Iterator[RunEvent]:
+        """Yields the events to print in place of this event."""
+        if self._phase == "Done" or (event.source, event.type) in _REDUNDANT:
+            return
+        if event.type == "PhaseChanged":
+            self._phase = event.subject
+            yield from self._report_lowered_rate(event)
+        if event.source == "member":
+            message = self._member_message(event)
+        elif event.source == "fault":
+            message = self._fault_message(event)
+        else:
+            message = self._load_message(event)
+        if message:
+            yield replace(event, message=message)
+
+    def _member_message(self, event: RunEvent) -> str:
+        if event.term is not None:  # A member that is cut off campaigns several times a second.
+            key = (event.subject, event.term, event.message)
+            if key in self._said_in_term:
+                return ""
+            self._said_in_term.add(key)
+        if self._phase is None or self._onsets or event.weight == "alarm":
+            return event.message
+        # Members elect leaders as they start, and whenever a busy machine delays a heartbeat.
+        if event.type == "LeaderElected":
+            return "" if self._phase in _STARTING_PHASES else f"{event.message} (no fault has begun yet)"
+        return "" if event.type in _CAMPAIGNING else event.message
+
+    def _fault_message(self, event: RunEvent) -> str:
+        name, effect = event.subject or "", facts_of(event, FaultEffect)
+        if event.type == "Injected":
+            self._onsets[name] = event
+            label = self._fault_labels.setdefault(name, f"Fault {len(self._fault_labels) + 1}")
+            if effect and effect.cut_off:
+                return f"{label}: {_are(effect.cut_off)} cut off from {_list(effect.others)}"
+        if event.type == "Healed" and effect is not None and name in self._onsets:
+            if effect.cut_off:
+                return f"Healed: {_are(effect.cut_off)} connected again"
+            if effect.killed:
+                return f"Healed: {_list(effect.killed)} may run again"
+            undone = self._onsets[name].message.replace(
+                name, f"{self._fault_labels[name].lower()} no longer", 1
+            )
+            return f"Healed: {undone}"
+        message = event.message
+        # The longest first, because `demo-fault-1` is a part of `demo-fault-10`.
+        for known in sorted(self._fault_labels, key=len, reverse=True):
+            label = self._fault_labels[known]
+            if message.startswith(f"{known} "):
+                return message.replace(known, label, 1)
+            if f" {known}" in message:
+                return message.replace(f" {known}", f" {label.lower()}", 1)
+        return message
+
+    def _load_message(self, event: RunEvent) -> str:
+        change = facts_of(event, LoadAdjustment)
+        if change is None:
+            return event.message
+        if change.by == "lab" and change.old_rate and change.new_rate:
+            first_rate = self._lowered_rates[0] if self._lowered_rates else change.old_rate
+            self._lowered_rates = first_rate, change.new_rate
+            return ""
+        if change.by == "machine":
+            has_stalled, self._has_stalled = self._has_stalled, True
+            length = duration(change.lasted_ns)
+            return "" if has_stalled else f"This machine is busy: the load stood still for {length}."
+        return event.message
+
+    def _report_lowered_rate(self, phase_change: RunEvent) -> Iterator[RunEvent]:
+        """The warm-up lowers the rate in several steps, which get one line when it ends."""
+        if self._lowered_rates is not None:
+            old, new = map(number, self._lowered_rates)
+            self._lowered_rates = None
+            message = f"This machine is busy: lowered the load from {old} to {new} operations/s."
+            yield replace(phase_change, type="LoadChanged", message=message)
+
+
+def _list(members: Sequence[str]) -> str:
+    return names(members) if len(members) <= MAX_NAMED else f"{members[0]} and {len(members) - 1} others"
+
+
+def _are(members: Sequence[str]) -> str:
+    return f"{_list(members)} {'is' if len(members) == 1 else 'are'}"

@@ -1,0 +1,26 @@
+"""Sorts a stream of events that arrive slightly out of order."""
+
+import heapq
+from collections.abc import Callable, Iterable, Iterator
+from itertools import count
+from typing import Generic, TypeVar
+
+_Event = TypeVar("_Event")
+
+
+class InOrder(Generic[_Event]):
+    """Gives events back in the order of their time, once each has waited `hold_s` for late ones."""
+
+    def __init__(self, hold_s: float, time_of: Callable[[_Event], int]) -> None:
+        self._hold_s = hold_s
+        self._time_of = time_of
+        self._events: list[tuple[int, int, float, _Event]] = []
+        self._number = count()
+
+    def add(self, events: Iterable[_Event], now_s: float) -> None:
+        for event in events:
+            heapq.heappush(self._events, (self._time_of(event), next(self._number), now_s, event))
+
+    def ripe(self, now_s: float) -> Iterator[_Event]:
+        while self._events and self._events[0][2] <= now_s - self._hold_s:
+            yield heapq.heappop(self._events)[3]

@@ -1,0 +1,23 @@
+"""Derives the facts of a fault's events from its record."""
+
+from faultlab.contract.facts.run import FaultEffect
+from faultlab.contract.run import FaultRecord
+from faultlab_operator.common.reachability import Reachability
+
+MAX_EDGES = 512
+"""Larger cuts are not split into sides, because events are derived again on every reconcile."""
+
+
+def effect_of(fault: FaultRecord) -> FaultEffect | None:
+    """Returns None for a fault that replaces pods: its end undoes nothing."""
+    if fault.replacement is not None:
+        return None
+    if fault.action == "kill":
+        return FaultEffect(killed=tuple(sorted(fault.onsets or fault.pods or ())))
+    if 0 < len(fault.cut_edges) <= MAX_EDGES:
+        members = sorted({end for edge in fault.cut_edges for end in (edge.source, edge.target)})
+        sides = Reachability(members, fault.cut_edges).groups()
+        if sides is not None and len(sides) == 2:
+            smaller, larger = sorted(sides, key=len)
+            return FaultEffect(cut_off=smaller, others=larger)
+    return FaultEffect()
