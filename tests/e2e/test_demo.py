@@ -32,7 +32,7 @@ def _assert_a_leader_fell(verdict: dict[str, Any], out: Path) -> None:
     assert sum(verdict["operations"].values()) >= 3000
     (failover,) = (check for check in verdict["checks"] if check["name"] == "failover")
     assert failover["result"] == "pass"
-    assert "2500ms expected" in failover["message"]
+    assert "2,500 ms expected" in failover["message"]
     if verdict["failoverMs"] is None:
         # The bound is proven at any rate, but an exact figure takes 200 writes a second.
         assert "below 200 writes/s" in verdict["notStated"]["failover"]

@@ -192,7 +192,8 @@ def _remedies(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
     remedies = [doubt.remedy for doubt in doubts]
     undecided = [check.check for check in verdict.checks if check.result == "unknown" and check.check]
     if undecided and not doubts:
-        remedies.append(f"supply what the check marked ? lacked; `faultlab explain {undecided[0]}` describes it")
+        command = f"faultlab explain {undecided[0]}"
+        remedies.append(f"supply what the check marked ? lacked; `{command}` describes it")
     if not remedies:  # The verdicts of earlier releases do not name their doubts.
         remedies.append(INTERRUPTED.remedy)
     # Many reasons end with their remedy. One line is allowed for what wrapping wastes.

@@ -145,7 +145,7 @@ _DECLARED: Final[Sequence[Check[Timed]]] = (
         "first. With several faults, the longest counts.",
         held="the takeover was fast",
         violated="the takeover was too slow",
-        by=Timed(_failover, "the takeover took"),
+        by=Timed(_failover, "the failover stopped writes for"),
     ),
     Check(
         name="unavailability",

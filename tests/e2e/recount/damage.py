@@ -134,12 +134,12 @@ def longest_outage(run: Run, _: re.Match[str]) -> Values:
     yield (length(max(end - start for start, end in gaps)),)
 
 
-@rule(r"the takeover took longer than <time>")
+@rule(r"the failover stopped writes for longer than <time>")
 def no_takeover(run: Run, _: re.Match[str]) -> Values:
     return [(length(fault.end - fault.start),) for fault in run.faults]
 
 
-@rule(r"the (takeover took|longest outage lasted) at least <time>")
+@rule(r"the (failover stopped writes for|longest outage lasted) at least <time>")
 def sparse_outage(run: Run, match: re.Match[str]) -> Values:
     """What was measured, less four times the baseline's longest gap between successful writes."""
     calls, (start, end) = without_lost(run), baseline(run)
@@ -147,7 +147,7 @@ def sparse_outage(run: Run, match: re.Match[str]) -> Values:
         call.end for call in calls if call.is_write and call.outcome == "ok" and start <= call.end < end
     )
     resolution = 4 * max(later - earlier for earlier, later in pairwise(times))
-    if match[1] == "takeover took":
+    if match[1] == "failover stopped writes for":
         measured = round(lesson.failover(run) * 10**6)
     else:
         gaps = (longest_gap(calls, fault.start, fault.end) for fault in run.faults)
@@ -155,7 +155,7 @@ def sparse_outage(run: Run, match: re.Match[str]) -> Values:
     yield match[1], length(measured - resolution)
 
 
-@rule(r"the takeover took <time>")
+@rule(r"the failover stopped writes for <time>")
 def takeover(run: Run, _: re.Match[str]) -> Values:
     """Where each shard has a leader, it is measured for the shard, in one of two ways."""
     if run.of_type("ShardLed"):

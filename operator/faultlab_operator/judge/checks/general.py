@@ -9,7 +9,7 @@ import msgspec
 from faultlab.checker.consistency import CONSISTENCY_MODELS
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
-from faultlab_operator.common.formatting import duration, in_term
+from faultlab_operator.common.formatting import duration, in_term, milliseconds
 from faultlab_operator.common.times import NS_PER_MS, wall_ns
 from faultlab_operator.judge.availability import Measure
 from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD, EventOrders
@@ -175,21 +175,24 @@ def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
         limit = Duration(entry.at_most or "")
     except ValueError as error:
         raise SpecError(f"expect {name} needs atMost: {error}") from error
+    expected = f"at most {milliseconds(limit.ms)} expected"
     if measure.longer_than_ms is not None and measure.longer_than_ms > limit.ms:
         damage = _too_long(f"{lasted} longer than", measure.longer_than_ms, measure)
-        return CheckRecord(name, "fail", 0, 0.0, f"{measure.reason}; at most {limit} expected", damage=damage)
+        return CheckRecord(name, "fail", 0, 0.0, f"{measure.reason}; {expected}", damage=damage)
     if measure.at_most_ms is not None and measure.at_most_ms <= limit.ms:
-        compared = f"shorter than the {limit} expected, though no number can be stated: {measure.reason}"
+        compared = (
+            f"{milliseconds(measure.at_most_ms)} or less; {expected} (an upper bound, as {measure.reason})"
+        )
         return CheckRecord(name, "pass", 0, 0.0, compared)
     if measure.ms is not None:
         length_ms, damage = measure.ms, _too_long(lasted, measure.ms, measure)
-        compared = f"{length_ms:.0f} ms, {measure.reason}; at most {limit} expected"
+        compared = f"{milliseconds(length_ms)}, {measure.reason}; {expected}"
         if length_ms <= limit.ms:
             return CheckRecord(name, "pass", 0, 0.0, compared, held=damage.clause)
     elif measure.at_least_ms is not None:
         length_ms = max(measure.at_least_ms, 0.0)
         damage = _too_long(f"{lasted} at least", length_ms, measure)
-        compared = f"between {length_ms:.0f} and {measure.at_most_ms:.0f} ms; at most {limit} expected"
+        compared = f"between {length_ms:,.0f} and {measure.at_most_ms:,.0f} ms; {expected}"
     else:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {measure.reason}")
     if excuse := _blame_machine(measure, length_ms - limit.ms, findings):
@@ -207,7 +210,7 @@ def _blame_machine(measure: Measure, excess_ms: float, findings: Findings) -> st
     starvation = measure_starvation(measure.outage, machines, changes)
     if not starvation.delay_ms or starvation.delay_ms < excess_ms:
         return ""
-    return f"this machine may have added {starvation.delay_ms:.0f} ms, because {starvation.cause}"
+    return f"this machine may have added {starvation.delay_ms:,.0f} ms, because {starvation.cause}"
 
 
 def _too_long(words: str, length_ms: float, measure: Measure) -> Damage:
@@ -234,7 +237,7 @@ _DECLARED: Final = (
     Check(
         name="linearizable",
         question="Is there one order of all operations that explains every answer and respects real time?",
-        held="every answer was correct",
+        held="every successful operation was correct",
         violated="clients got answers that cannot be correct",
         anomaly="nonLinearizable",
         by=Expected(_linearizable, safety=True),

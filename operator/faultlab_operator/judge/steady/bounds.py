@@ -83,7 +83,9 @@ class Bounds:
             return describe_bounds(self._entry)
         format_bound = milliseconds if self._figure in LATENCIES else _exact_percent
         bounds = {"at least": self._least, "at most": self._most}
-        return " and ".join(f"{words} {format_bound(bound)}" for words, bound in bounds.items() if bound is not None)
+        return " and ".join(
+            f"{words} {format_bound(bound)}" for words, bound in bounds.items() if bound is not None
+        )
 
     def _is_proven(self, tally: Tally, count: int, *, holds: bool, is_evident: bool) -> bool:
         """Whether `count` requests are enough for the result. `is_evident`: a hang or an outage shows it."""

@@ -289,7 +289,8 @@ class SteadyState:
         return unit
 
     def _recovered(self, name: str, entry: ExpectEntry) -> CheckRecord:
-        limit_ns, expected = Duration(entry.at_most or "").ms * NS_PER_MS, f"at most {entry.at_most} expected"
+        limit = Duration(entry.at_most or "")
+        limit_ns, expected = limit.ms * NS_PER_MS, f"at most {limit.seconds:g} s expected"
         worst, last = _slowest(self.recoveries), self.recoveries[-1]
         if worst.after_ns > limit_ns:
             return self._not_recovered(name, expected, worst, limit_ns)

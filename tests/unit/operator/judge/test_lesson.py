@@ -112,8 +112,9 @@ def test_who_was_served_is_no_remark_on_damage(tmp_path: Path):
 def test_a_run_without_damage_opens_with_what_held_and_has_only_figures_that_were_measured(tmp_path: Path):
     lesson = judged(sample(), tmp_path).lesson
     assert (lesson.tone, lesson.why) == ("held", "")
-    assert lesson.happened.startswith("As expected: every answer was correct")
+    assert lesson.happened.startswith("As expected: every successful operation was correct")
     assert lesson.remarks[0].startswith("demo-2 took over from demo-0 as leader 640 ms after")
+    assert lesson.remarks_in_checks == lesson.remarks[:1], "the check `failover` states the same gap"
     figures = {figure.name: figure.value for figure in lesson.figures}
     assert round(figures["longestOutage"]) == 704
     assert figures["operationsRefused"] == 92

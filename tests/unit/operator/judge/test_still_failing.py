@@ -131,6 +131,6 @@ def test_a_failed_recovery_names_what_remained_and_not_the_errors_of_the_fault(t
 
     verdict = recounted(service_run(service, RECOVERED), tmp_path)
     assert verdict.verdict == "Fail"
-    remained = verdict.reasons[0].partition("at most 6s expected. After that, ")[2]
+    remained = verdict.reasons[0].partition("at most 6 s expected. After that, ")[2]
     assert remained.startswith("GET /cart failed ")
     assert remained.endswith(" times: rejected (got the cart of another user)")

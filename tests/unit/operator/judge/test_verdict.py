@@ -163,7 +163,7 @@ def test_a_slow_failover_fails_a_run_that_counts(tmp_path: Path) -> None:
     made.change(spec={**SPEC, "expect": [{"check": "failover", "atMost": "300ms"}]})
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Fail"
-    assert "at most 300ms expected" in verdict.reasons[0]
+    assert "at most 300 ms expected" in verdict.reasons[0]
 
 
 @pytest.mark.parametrize(("at_most", "result"), [("3s", "pass"), ("650ms", "unknown"), ("300ms", "fail")])

@@ -112,7 +112,8 @@ def test_the_manifest_and_the_command_repeat_the_run(tmp_path: Path) -> None:
 def test_every_check_that_scenarios_may_expect_is_reported_plainly(tmp_path: Path) -> None:
     _, verdict = judged(tmp_path)
     assert verdict.lesson.happened == (
-        "As expected: every answer was correct, another member took over and the takeover took 704 ms."
+        "As expected: every successful operation was correct, another member took over and the failover "
+        "stopped writes for 704 ms."
     )
     released = msgspec.structs.replace(verdict, verdict="Fail", lesson=None)
     assert lesson_of(released).happened == "An expectation was not met."

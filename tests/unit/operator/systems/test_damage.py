@@ -187,7 +187,7 @@ def test_a_slow_takeover_and_a_long_outage_are_stated_with_their_length(tmp_path
     expect = [{"check": "failover", "atMost": "100ms"}, {"check": "unavailability", "atMost": "1s"}]
     made.change(spec={**SPEC, "expect": expect})
     failover, outage, *_ = recounted(made, tmp_path).checks
-    assert (failover.damage.clause, failover.damage.size) == ("the takeover took 600 ms", 600)
+    assert (failover.damage.clause, failover.damage.size) == ("the failover stopped writes for 600 ms", 600)
     assert (outage.damage, outage.held) == (None, "the longest outage lasted 600 ms")
 
 
