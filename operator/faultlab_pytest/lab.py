@@ -16,9 +16,11 @@ import pytest
 
 from faultlab_cli import lab
 from faultlab_cli.cluster.kube import connect
+from faultlab_cli.errors import CliError
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.manifest_files import read_documents
 from faultlab_cli.runs.artifacts import verdict_in
+from faultlab_cli.runs.scenario_file import load_series
 from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import parse_value
 from faultlab_pytest.cluster import Cluster, locate
@@ -107,8 +109,9 @@ class Lab:
         arguments += [f"--include={self._locate_pattern(each)}" for each in _several(include)]
         arguments += [f"--exclude={each}" for each in _several(exclude)]
         file = self._file_of(scenario, only)
+        source = self._source(scenario, only) or ["--", str(file)]
         with self._folder_for(file) as folder:
-            code, errors = self._command(["run", "--no-open", f"--out={folder}", *arguments, "--", str(file)])
+            code, errors = self._command(["run", "--no-open", f"--out={folder}", *arguments, *source])
             document = verdict_in(folder)
         if document is None:
             reason = errors.strip().removeprefix("faultlab: ")
@@ -162,13 +165,29 @@ class Lab:
         fcntl.flock(lock, fcntl.LOCK_EX)
         self._has_turn = True
 
+    def _source(self, scenario: str | Path | Mapping[str, Any], only: str | None) -> list[str]:
+        """The arguments that pick a scenario from the test's own file, whose lines a mistake then names.
+
+        Empty if `faultlab run --only` would refuse the file, for example because it has other kinds too.
+        """
+        if only is None or isinstance(scenario, Mapping):
+            return []
+        try:
+            load_series(self._locate_scenario(scenario), only)
+        except CliError:
+            return []
+        return [f"--only={only}", "--", str(self._locate_scenario(scenario))]
+
+    def _locate_scenario(self, scenario: str | Path) -> Path:
+        own = self._beside / scenario
+        return own if own.is_file() else SCENARIOS.file(Path(scenario))
+
     def _file_of(self, scenario: str | Path | Mapping[str, Any], only: str | None) -> Path:
         """A file with just the scenario to run."""
         if isinstance(scenario, Mapping):
             document = dict(scenario)
         else:
-            own = self._beside / scenario
-            file = own if own.is_file() else SCENARIOS.file(Path(scenario))
+            file = self._locate_scenario(scenario)
             documents = {_name_of(each): each for each in read_documents(file)}
             if only is None and len(documents) < 2:
                 return file

@@ -22,10 +22,10 @@ def _complete(incomplete: str) -> list[str]:
 
 def learn(
     name: Annotated[
-        str | None,
+        list[str] | None,
         typer.Argument(
             metavar="[LESSON]",
-            help="A lesson's name, or a `.toml` file of your own.",
+            help="A lesson's name, a `.toml` file of your own, or a topic whose lessons to list.",
             autocompletion=_complete,
         ),
     ] = None,
@@ -47,18 +47,21 @@ def learn(
 ) -> None:
     """Take a lesson: predict what a fault will do, watch it, and learn why.
 
-    Without a lesson, lists the chapters and what you have done. From a pipe it reads two letters, one on each
-    line: your prediction, and what happened.
+    Without a lesson, lists the chapters and what you have done. With a topic, such as `raft`, lists its
+    lessons. From a pipe it reads two letters, one on each line: your prediction, and what happened.
     """
-    if name is None and (settings or seed is not None or live):
+    lesson = " ".join(name) if name else None
+    if lesson is None and (settings or seed is not None or live):
         raise CliError("--set, --seed and --live apply to one lesson: name it; `faultlab learn` lists them")
-    if name is not None and reset:
+    if lesson is not None and reset:
         raise CliError("--reset forgets all progress: leave the lesson out")
-    if output is not Output.table and (name is not None or reset):
+    if output is not Output.table and (lesson is not None or reset):
         raise CliError("--output applies only to the list of lessons: faultlab learn -o json")
     try:
-        if name is not None:
-            _take(name, _pairs(settings or []), seed, live=live)
+        if lesson is not None and _is_topic(lesson):
+            _search(lesson, has_options=bool(settings or seed is not None or live))
+        elif lesson is not None:
+            _take(lesson, _pairs(settings or []), seed, live=live)
         elif reset:
             _reset()
         else:
@@ -102,6 +105,27 @@ def _list(output: Output) -> None:
     show(document, output)
 
 
+def _is_topic(name: str) -> bool:
+    from faultlab.course import catalogue
+
+    return not name.endswith(".toml") and name not in catalogue.names()
+
+
+def _search(topic: str, *, has_options: bool) -> None:
+    """Lists the lessons and exercises on a topic. Raises CliError or CourseError if there are none."""
+    from faultlab.course import catalogue, exercises
+    from faultlab_cli.learn import listing, progress, search
+
+    if topic in [exercise.name for exercise in exercises.catalogue()]:  # The list of lessons has them too.
+        raise CliError(f"{topic} is an exercise: faultlab exercise {topic}")
+    lessons = search.lessons_on(topic)
+    if not lessons or has_options:
+        raise catalogue.unknown_lesson(topic)
+    listing.print_matches(
+        lessons, progress.done("lessons"), search.exercises_on(topic), progress.done("exercises")
+    )
+
+
 def _check_scenario(file: str, scenario: str) -> None:
     """The lesson's own validation cannot do this, because it also runs in a browser, without the library."""
     from faultlab_cli.library import SCENARIOS
@@ -118,11 +142,6 @@ def _take(name: str, given: dict[str, str], seed: int | None, *, live: bool) -> 
     from faultlab_cli.learn.dialogue import Dialogue, Left
 
     is_file = name.endswith(".toml")
-    if not is_file and name not in catalogue.names():
-        from faultlab.course.exercises.exercise import definitions
-
-        if name in definitions():  # The list of lessons has them too.
-            raise CliError(f"{name} is an exercise: faultlab exercise {name}")
     lesson = catalogue.read(Path(name)) if is_file else catalogue.load(name)
     settings = lesson.resolve(given)
     if live:

@@ -8,6 +8,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path, PurePosixPath
 from typing import Final
 
@@ -63,7 +64,14 @@ class Page:
         of_folder = self.path.name == INDEX and len(self.path.parts) > 1
         return str(self.path.parent if of_folder else self.path.with_suffix(""))
 
-    def marks(self) -> Iterator[Mark]:
+    def marks(self) -> list[Mark]:
+        return self._marks
+
+    @cached_property
+    def _marks(self) -> list[Mark]:
+        return list(self._find_marks())
+
+    def _find_marks(self) -> Iterator[Mark]:
         anchors, in_code = Anchors(), False
         for number, line in enumerate(self.text.splitlines()):
             if line.lstrip().startswith("```"):

@@ -2,16 +2,39 @@
 
 import difflib
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from faultlab_cli.concepts import PAGE as CONCEPTS
+from faultlab_cli.concepts import key_of, words_of
 from faultlab_cli.docs.pages import EARLIER_NAMES, INDEX, Mark, Page
 
 MAX_TOPIC: Final = 200
 """Characters."""
 REFERENCE: Final = "reference"
-DECISIONS: Final = "decisions"
+CHECKS: Final = "reference/checks"
+BACKGROUND: Final = ("decisions", "add-a-", "architecture", "benchmarks", "soak")
+"""The beginnings of the names of pages that a newcomer rarely means."""
+SYNONYMS: Final = {
+    "gettingstarted": "tutorial",
+    "getstarted": "tutorial",
+    "quickstart": "tutorial",
+    "setup": "installing",
+    "k8s": "kubernetes",
+    "cli": "command-line",
+    "examples": "reference/scenarios",
+    "glossary": "concepts",
+    "locust": "load",
+    "simulation": "raft-simulation",
+    "simulator": "raft-simulation",
+    "writeascenario": "first-scenario",
+    "dashboard": "load#locusts-page",
+    "partition": "network partition",
+}
+"""Common words for which the manual has another."""
+_FILLER_WORDS: Final = frozenset({"a", "an", "the", "how", "to", "do", "i", "what", "is", "my", "your", "on"})
 
 
 @dataclass(frozen=True)
@@ -46,16 +69,30 @@ def home(pages: Sequence[Page]) -> Place:
 
 
 def find(topic: str, pages: Sequence[Page]) -> list[Place]:
-    """Returns the places that have this name, or else the sections that mention it; the best first."""
-    key = _key(topic.removeprefix("docs/").replace(".md", ""))
-    if not key:
+    """Returns the best place for the topic on each page that has one, the best first.
+
+    The reference comes first for a name from a manifest, such as `splitBrain`. For ordinary words, such as
+    `split brain`, the pages that explain come first, in the order in which the home page links to them.
+    """
+    topic = topic.strip().removeprefix("docs/").replace(".md", "")
+    if not _key(topic):
         return []
-    pages = sorted(pages, key=_precedence)
-    named = [Place(page) for page in pages if key == _key(page.name)]
-    named += [Place(page) for page in pages if key in map(_key, _other_names(page) + _earlier_names(page))]
-    for page in pages:
-        named += [Place(page, mark) for mark in page.marks() if key in map(_key, _names(page, mark))]
-    return _one_for_each_page(named) or _mentions(topic, pages)
+    topic = SYNONYMS.get(_key(topic), topic)
+    pages = _in_reading_order(pages)
+    guides = [page for page in pages if _is_guide(page)]
+    others = [page for page in pages if not _is_guide(page)]
+    is_one_word = " " not in topic
+    ranked = [
+        *_pages_named(topic, [*others, *guides] if is_one_word else guides),
+        *(_sections_with_identifier(topic, [*others, *guides]) if is_one_word else ()),
+        *_sections_titled(topic, guides),
+        *_definitions(topic, guides),
+        *_sections_titled(f"faultlab {topic}", others),
+        *_sections_with_words(topic, guides),
+        *_pages_named(topic, others),
+        *_sections_titled(topic, others),
+    ]
+    return _one_for_each_page(ranked) or _mentions(topic, pages)
 
 
 def suggestions(topic: str, pages: Sequence[Page]) -> list[str]:
@@ -88,33 +125,104 @@ def _earlier_names(page: Page) -> list[str]:
     return [earlier, earlier.rpartition("/")[2]] if earlier else []
 
 
-def _names(page: Page, mark: Mark) -> list[str]:
-    """Also with the page before it: `systems/raft#reads`, `Scenario.spec.timeline`."""
-    file = page.name.rpartition("/")[2]
-    return [mark.title, *(f"{name}#{mark.anchor}" for name in (page.name, file, *_earlier_names(page)))]
+def _pages_named(topic: str, pages: Sequence[Page]) -> list[Place]:
+    key = _key(topic)
+    by_path = [page for page in pages if key == _key(page.name)]
+    by_name = [page for page in pages if key in map(_key, _other_names(page) + _earlier_names(page))]
+    by_plural = [page for page in pages if f"{key}s" == _key(page.name)]
+    return [Place(page) for page in (*by_path, *by_name, *by_plural)]
+
+
+def _sections_with_identifier(topic: str, pages: Sequence[Page]) -> Iterator[Place]:
+    """Finds an address (`raft#reads`, `Scenario.spec.timeline`), a check, or a name such as `preVote`."""
+    key, is_identifier = _key(topic), re.search(r".[A-Z\d.-]", topic) is not None
+    has_anchor = "#" in topic or "." in topic
+    for page in pages:
+        names = (page.name, page.name.rpartition("/")[2], *_earlier_names(page))
+        for mark in page.marks():
+            is_check = page.name == CHECKS and topic.lower() == mark.title.lower()
+            is_address = has_anchor and any(key == _key(name + mark.anchor) for name in names)
+            if is_check or is_address or (is_identifier and topic == mark.title):
+                yield Place(page, mark)
+
+
+def _sections_titled(topic: str, pages: Sequence[Page]) -> Iterator[Place]:
+    key, stems = _key(topic), _stems(topic)
+    for page in pages:
+        for mark in page.marks():
+            if key == _key(mark.title) or (stems and stems == _stems(mark.title)):
+                yield _section(page, mark)
+
+
+def _definitions(topic: str, pages: Sequence[Page]) -> Iterator[Place]:
+    """Finds the sections that have the topic in bold, which is how the manual defines a term."""
+    wanted = key_of(" ".join(_stems(topic)))
+    for page in sorted(pages, key=lambda page: str(page.path) != CONCEPTS):
+        for term in re.finditer(r"\*\*([^*]+)\*\*", page.text):
+            # Bold text that ends a sentence is a paragraph's title.
+            if wanted and not term[1].endswith((".", ":")) and key_of(" ".join(_stems(term[1]))) == wanted:
+                yield _section(page, _heading_above(page, term.start()))
+
+
+def _sections_with_words(topic: str, pages: Sequence[Page]) -> list[Place]:
+    """Finds the headings that have all words of the topic: titles of pages first, then the shortest."""
+    wanted = set(_stems(topic))
+    found = [
+        (page, mark)
+        for page in pages
+        for mark in page.marks()
+        if wanted and wanted <= set(_stems(mark.title))
+    ]
+    found.sort(key=lambda place: 0 if place[1].level == 1 else len(_stems(place[1].title)))
+    return [_section(page, mark) for page, mark in found]
 
 
 def _mentions(topic: str, pages: Sequence[Page]) -> list[Place]:
-    """Of each page the section that says it most often. A term in bold is being defined, and counts more."""
-    phrase = r"[\s-]+".join(map(re.escape, re.split(r"[\s-]+", topic.strip())))
-    mention = re.compile(rf"(\*\*)?(?<!\w){phrase}s?(?!\w)", re.IGNORECASE)
+    """Of each page the section that says it most often. Guides come first, by how often they say it."""
+    phrase = r"[\s-]+".join(map(re.escape, re.split(r"[\s-]+", topic)))
+    mention = re.compile(rf"(?<!\w){phrase}s?(?!\w)", re.IGNORECASE)
     scored = []
     for page in pages:
-        headings = [mark for mark in page.marks() if mark.level]
-        scores: dict[Mark, int] = {}
-        for found in mention.finditer(page.text):
-            line = page.text.count("\n", 0, found.start())
-            if above := [mark for mark in headings if mark.line <= line]:
-                scores[above[-1]] = scores.get(above[-1], 0) + (10 if found[1] else 1)
-        if scores:
-            best = max(scores, key=scores.__getitem__)
-            scored.append((scores[best], Place(page, best if best.level != 1 else None)))
-    return [place for _, place in sorted(scored, key=lambda pair: -pair[0])]
+        counts = Counter(_heading_above(page, found.start()) for found in mention.finditer(page.text))
+        if counts:
+            scored.append((not _is_guide(page), -counts.total(), _section(page, counts.most_common(1)[0][0])))
+    return [place for *_, place in sorted(scored, key=lambda entry: entry[:2])]
 
 
-def _precedence(page: Page) -> tuple[bool, bool, int]:
-    part = page.path.parts[0]
-    return part != REFERENCE, part == DECISIONS, len(page.path.parts)
+def _heading_above(page: Page, offset: int) -> Mark | None:
+    line = page.text.count("\n", 0, offset)
+    return next((mark for mark in reversed(page.marks()) if mark.level and mark.line <= line), None)
+
+
+def _section(page: Page, mark: Mark | None) -> Place:
+    """The section of a page's title is the whole page."""
+    return Place(page, None if mark is None or mark.level == 1 else mark)
+
+
+def _is_guide(page: Page) -> bool:
+    """Whether the page explains the lab to its users, unlike the reference and the pages for contributors."""
+    return not page.name.startswith((REFERENCE, *BACKGROUND))
+
+
+def _in_reading_order(pages: Sequence[Page]) -> list[Page]:
+    """Sorts pages by the home page's first link to them. Of those without a link, the reference is first."""
+    home_text = next((page.text for page in pages if str(page.path) == INDEX), "")
+
+    def position(page: Page) -> tuple[bool, int, int]:
+        link = home_text.find(f"({page.path}")
+        return (
+            not page.name.startswith(REFERENCE),
+            link if link >= 0 else len(home_text),
+            len(page.path.parts),
+        )
+
+    return sorted(pages, key=position)
+
+
+def _stems(text: str) -> list[str]:
+    """The words that matter, without their endings: `How to install` and `Installation` are the same."""
+    words = [word for word in words_of(text) if word not in _FILLER_WORDS]
+    return [re.sub(r"(?<=\w{3})(ation|ing|e)$", "", word) for word in words]
 
 
 def _one_for_each_page(places: Iterable[Place]) -> list[Place]:

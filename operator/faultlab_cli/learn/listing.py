@@ -48,6 +48,18 @@ def print_exercises(exercises: Sequence[Listed], solved: Collection[str]) -> Non
     _print_section("Exercises: faultlab exercise NAME", exercises, solved, column)
 
 
+def print_matches(
+    lessons: Sequence[Listed], done: Collection[str], exercises: Sequence[Listed], solved: Collection[str]
+) -> None:
+    """Prints the result of a search, which has at least one lesson."""
+    column = max(len(entry.name) for entry in (*lessons, *exercises))
+    _print_section("Lessons: faultlab learn NAME", lessons, done, column)
+    if exercises:
+        _print_section("Exercises: faultlab exercise NAME", exercises, solved, column)
+    if following := next((lesson.name for lesson in lessons if lesson.name not in done), None):
+        typer.echo(f"Next: faultlab learn {following}")
+
+
 def next_lesson(contents: Contents, done: Collection[str], after: str = "") -> str | None:
     """The first that is not done: on the first path, and then in the guide's order.
 

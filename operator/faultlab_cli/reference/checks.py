@@ -4,9 +4,11 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any, Final
 
+from faultlab.checker.isolation.levels import Order, Rule
 from faultlab_cli.library import SCENARIOS
 from faultlab_cli.reference.fields import SCENARIO, documents, flow
 from faultlab_operator.judge.checks.general import CHECKS, own_checks
+from faultlab_operator.judge.checks.levels import CHECKED_LEVELS
 from faultlab_operator.judge.declared import NUMBERS
 from faultlab_operator.judge.expectations import ALWAYS_CHECKED
 from faultlab_operator.judge.figures.catalog import FIGURES
@@ -41,6 +43,49 @@ _USUAL: Final = {
     AMPLIFICATION.name: {"atMost": "1.5"},
 }
 """Bounds that a healthy service keeps. The library's are mostly there to show a weakness."""
+
+_MEASURED: Final = {
+    "throughput": "the number of requests served per second in the period",
+    "latencyMs": "the median latency in the period, in milliseconds,",
+    "errorRate": "the share of the period's requests that failed or got no answer",
+    "p99": "the 99th percentile of the latency in the period",
+    "availability": "the share of requests that succeeded, averaged over the period's seconds,",
+    RECOVERED: "the time from a heal until errors, latency and throughput stay normal",
+    READY_ENDPOINTS: "the lowest number of ready endpoints of the load's Service",
+    RESTARTS: "the number of container restarts that no fault caused directly",
+    AMPLIFICATION.name: "the number of calls per request, divided by that of the period `relativeTo`,",
+    "failover": "the time from the old leader's last successful write to a new leader's first",
+    "unavailability": "the longest time without a successful write that overlaps a fault",
+    "followerLag": "the number of log entries that the slowest follower lacks at the end of the period",
+    "voters": "the number of voting members at the end of the period",
+    "bytesPerWrite": "the number of bytes that members sent each other per log entry",
+    "cpuMsPerWrite": "the members' CPU time per log entry, in milliseconds,",
+    "lossesHeardLate": "the number of lost locks that a holder noticed only after others got them",
+    "balanced": "the busiest node's load in the last seconds, divided by the mean,",
+    "refused": "the share of operations that were refused in the last seconds",
+    "keysMoved": "the share of keys that moved to another node",
+}
+"""The quantity that each check with a bound compares with that bound."""
+_COMPARISONS: Final = {
+    "atMost": ("is at most `atMost`", "it exceeds `atMost`"),
+    "atLeast": ("is at least `atLeast`", "it is below `atLeast`"),
+    "atMost or atLeast": (
+        "is at most `atMost` and at least `atLeast`, whichever are given",
+        "it exceeds `atMost` or is below `atLeast`",
+    ),
+}
+_FORBIDDEN_CYCLES: Final = {
+    Rule.WRITES: "a cycle of write dependencies (G0)",
+    Rule.FLOW: "an aborted or intermediate read (G1a, G1b), or a cycle of writes and reads (G0, G1c)",
+    Rule.SNAPSHOT: "G0, G1, or a dependency cycle without two anti-dependencies in a row, such as a lost "
+    "update, read skew or long fork",
+    Rule.SERIAL: "G0, G1, or any other dependency cycle, such as a lost update, read skew or write skew",
+}
+_FURTHER_EDGES: Final = {
+    Order.NONE: "",
+    Order.SESSION: "; each client's own order counts as a dependency",
+    Order.REAL_TIME: "; the order in real time counts as a dependency",
+}
 
 _ALL_INVARIANTS: Final = Check(
     name=ALWAYS_CHECKED,
@@ -84,12 +129,24 @@ class Explained:
             return "stores whose members report this figure, during `warmUp`, `settle` or `timeline.N`"
         return "stores, not services"
 
+    def outcomes(self) -> tuple[str, str]:
+        """When the check passes and when it fails, more exactly than the short clauses of a verdict."""
+        check = self.check
+        if check.name in _MEASURED:
+            holds, fails = _COMPARISONS[self.needs[-1]]
+            return f"{_MEASURED[check.name]} {holds}", fails
+        if level := CHECKED_LEVELS.get(check.name):
+            anomalies = _FORBIDDEN_CYCLES[level.rule] + _FURTHER_EDGES[level.order]
+            return f"the history has no anomaly that {check.by} forbids", f"the history has {anomalies}"
+        return check.held, check.violated
+
     def facts(self) -> list[tuple[str, str]]:
         """Labelled lines, with names in backticks."""
         check = self.check
+        passes, fails = self.outcomes()
         lines = [
-            ("Passes if", check.held),
-            ("Fails if", check.violated),
+            ("Passes if", passes),
+            ("Fails if", fails),
             ("Anomaly", f"`{check.anomaly}`" if check.anomaly else ""),
             ("Systems", _code(self.systems) or self.applies_to),
             ("Checked", "in every run, even if `expect` does not name it" if check.invariant else ""),

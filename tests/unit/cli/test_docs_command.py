@@ -98,6 +98,26 @@ def test_a_renamed_page_is_found_by_its_earlier_name(topic: str, place: str) -> 
     assert topics.find(topic, pages.pages(ROOT / "docs"))[0].name == place
 
 
+def test_a_newcomers_words_lead_to_the_guides_and_a_manifests_names_to_the_reference() -> None:
+    expected = {
+        "install": "command-line#installing",
+        "how to install": "command-line#installing",
+        "split brain": "concepts#split-brain",
+        "splitBrain": "reference/checks#splitbrain",
+        "CAP": "concepts#theorems",
+        "write a scenario": "tutorial/first-scenario",
+        "verdict": "verdicts",
+        "kind": "kubernetes#on-kind",
+        "run": "reference/commands#faultlab-run",
+        "NetworkPartition": "reference/resources/networkpartition",
+        "Scenario.spec.timeline": "reference/resources/scenario#spec-timeline",
+    }
+    manual = pages.pages(ROOT / "docs")
+    assert {topic: topics.find(topic, manual)[0].name for topic in expected} == expected
+    for word in topics.SYNONYMS:
+        assert topics.find(word, manual), word
+
+
 @pytest.mark.usefixtures("site")
 def test_a_pipe_gets_the_section_with_its_subsections() -> None:
     assert docs("reads").stdout == RAFT[RAFT.index("## Reads") : RAFT.index("\n## Writes")]

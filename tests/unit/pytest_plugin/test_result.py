@@ -91,6 +91,15 @@ def test_a_file_with_several_scenarios_needs_a_choice(tmp_path: Path) -> None:
             lab.run("all.yaml", only=only)
 
 
+@pytest.mark.slow
+def test_a_mistake_names_the_line_in_the_tests_own_file(tmp_path: Path) -> None:
+    scenario = "kind: Scenario\nmetadata: {name: %s}\nspec: {titel: x}\n"
+    (tmp_path / "all.yaml").write_text(f"{scenario % 'a'}---\n{scenario % 'b'}")
+    lab = Lab(Place(), scratch=tmp_path, shared=tmp_path, out=tmp_path, beside=tmp_path)
+    with pytest.raises(FaultlabError, match=r"all\.yaml:7: spec\.titel: unknown field; did you mean title"):
+        lab.run("all.yaml", only="b", world="simulation")
+
+
 @pytest.mark.parametrize(("include", "exclude"), [(["data/*.csv"], ["*.mp4"]), ("data/*.csv", "*.mp4")])
 def test_the_files_of_a_load_are_chosen_beside_the_test(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, include: Any, exclude: Any

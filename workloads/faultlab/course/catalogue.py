@@ -24,10 +24,15 @@ def names() -> list[str]:
 def load(name: str) -> Lesson:
     """The lesson of this name. Raises CourseError."""
     if name not in names():
-        close = difflib.get_close_matches(name, names(), n=3)
-        hint = f"did you mean {' or '.join(close)}?" if close else "`faultlab learn` lists them"
-        raise CourseError(f"there is no lesson {name!r}; {hint}")
+        raise unknown_lesson(name)
     return read(FOLDER / f"{name}.toml")
+
+
+def unknown_lesson(name: str) -> CourseError:
+    """The error for a name that no lesson has, with the names that are close."""
+    close = difflib.get_close_matches(name, names(), n=3)
+    hint = f"did you mean {' or '.join(close)}?" if close else "`faultlab learn` lists them"
+    return CourseError(f"there is no lesson {name!r}; {hint}")
 
 
 def read(path: Path) -> Lesson:

@@ -36,12 +36,14 @@ _WORDS: Final = {
     "strongSnapshotIsolation": "strong snapshot isolation",
 }
 """By the check's name. Plain `readCommitted` is among the consistency models."""
-_LEVELS: Final = {name: LEVELS.get(name) or LEVELS[words.replace(" ", "-")] for name, words in _WORDS.items()}
+CHECKED_LEVELS: Final = {
+    name: LEVELS.get(name) or LEVELS[words.replace(" ", "-")] for name, words in _WORDS.items()
+}
 
 LEVEL_CHECKS: Final = {
     name: Check(
         name=name,
-        question=_LEVELS[name].question,
+        question=CHECKED_LEVELS[name].question,
         details="Needs a load with `transactions`, or the workload `list-append`.",
         held=f"the transactions met {words}",
         violated=f"the transactions broke {words}",
@@ -65,9 +67,9 @@ def _transactions(operations: Sequence[Operation]) -> list[Operation]:
 def _blind_spot(transactions: Sequence[Operation], level: str) -> str:
     """Why a database at the next weaker level would have run these transactions just as well, if it would."""
     writers = [each.value for each in transactions if any(step[0] != "r" for step in each.value)]
-    if _LEVELS[level].rule < Rule.SNAPSHOT:
+    if CHECKED_LEVELS[level].rule < Rule.SNAPSHOT:
         return ""
-    if _LEVELS[level].rule == Rule.SNAPSHOT:
+    if CHECKED_LEVELS[level].rule == Rule.SNAPSHOT:
         if any(len(steps) > 1 for steps in writers) or len({each.last_member for each in transactions}) > 1:
             return ""
         return "on one server, transactions of one statement cannot tell this level from read committed"
@@ -88,7 +90,7 @@ def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name:
     try:
         run.require_well_formed()
         limit_s = max(1.0, _SHARE_OF_TIME * (deadline - time.monotonic()))
-        found = check_isolation(transactions, _LEVELS[name].name, time_limit_s=limit_s)
+        found = check_isolation(transactions, CHECKED_LEVELS[name].name, time_limit_s=limit_s)
     except HistoryError as error:
         return CheckRecord(name, "unknown", 0, 0.0, f"the history is not well formed: {error}")
     groups = groups_of(run.operations)
@@ -106,7 +108,7 @@ def run_level_check(run: RecordedRun, deadline: float, gap_ns: int | None, name:
         if at_risk(groups, writers=1) or at_risk(groups, writers=2):
             return msgspec.structs.replace(record, result="pass")
         return msgspec.structs.replace(record, message=NO_OVERLAP, exercised=False)
-    forbidden = [each for each in found.anomalies if _LEVELS[name].includes(LEVELS[each.level])]
+    forbidden = [each for each in found.anomalies if CHECKED_LEVELS[name].includes(LEVELS[each.level])]
     anomaly = next((each for each in forbidden if each.cycle), forbidden[0])
     evidence = {
         "anomaly": anomaly.title,

@@ -9,6 +9,7 @@ from typer.testing import CliRunner
 
 from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
+from faultlab_cli.reference.checks import explained
 from faultlab_cli.reference.paths import complete, resolve
 
 
@@ -79,6 +80,14 @@ def test_checks_and_anomalies_are_found_by_name() -> None:
     assert "CHECK: acknowledgedWritesKept" in lost
     assert "redis-power-failure" in lost
     assert "Anomaly: staleRead." in explain("checks")
+
+
+def test_a_check_says_what_it_measures_and_against_which_bound() -> None:
+    assert "a new leader's first is at most atMost Fails if: it exceeds atMost" in explain("failover")
+    assert "write skew; the order in real time counts" in explain("strictSerializable")
+    for name, found in explained().items():
+        if found.needs:
+            assert all("`atMost`" in text or "`atLeast`" in text for text in found.outcomes()), name
 
 
 def test_without_a_name_the_kinds_are_listed() -> None:

@@ -1,0 +1,40 @@
+"""Finds the lessons and exercises on a topic."""
+
+from faultlab.course import catalogue, exercises, play
+from faultlab_cli.concepts import key_of, words_of
+from faultlab_cli.learn.listing import Listed
+
+MIN_PREFIX_LENGTH = 4
+"""A shorter word must match a whole word, so that `CAP` does not find `capacity`."""
+
+
+def lessons_on(topic: str) -> list[Listed]:
+    """Returns the lessons whose name, title, chapter, situation or system mention the topic."""
+    found: list[Listed] = []
+    for chapter in play.contents().chapters:
+        for entry in chapter.lessons:
+            lesson = catalogue.decode(catalogue.FOLDER / f"{entry.name}.toml")
+            texts = [entry.name, entry.title, chapter.title, *lesson.covers]
+            texts += [part if isinstance(part, str) else part.text for part in lesson.situation]
+            if lesson.simulated is not None:
+                texts.append(str(lesson.simulated.get("system")))
+            if _mentions(" ".join(texts), topic):
+                found.append(entry)
+    return found
+
+
+def exercises_on(topic: str) -> list[Listed]:
+    return [
+        exercise
+        for exercise in exercises.catalogue()
+        if _mentions(f"{exercise.name} {exercise.title}", topic)
+    ]
+
+
+def _mentions(text: str, topic: str) -> bool:
+    """Whether each word of the topic is a word of the text, or begins one."""
+    words, wanted = set(words_of(text)), key_of(topic)
+    return bool(wanted) and all(
+        start in words or (len(start) >= MIN_PREFIX_LENGTH and any(word.startswith(start) for word in words))
+        for start in wanted
+    )

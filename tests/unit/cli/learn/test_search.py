@@ -1,0 +1,25 @@
+"""`faultlab learn TOPIC` lists the lessons on a topic."""
+
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+from faultlab_cli.main import app
+
+
+@pytest.mark.parametrize(
+    ("topic", "listed", "not_listed"),
+    [
+        ("Raft", ["leader-cut-off", "split-vote", "raft-vote"], "saga"),
+        ("two phase commit", ["two-phase-commit-blocks"], "split-vote"),
+    ],
+)
+def test_a_topic_lists_its_lessons_and_exercises(
+    topic: str, listed: list[str], not_listed: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("FAULTLAB_HOME", str(tmp_path))
+    output = CliRunner().invoke(app, ["learn", *topic.split()], catch_exceptions=False).output
+    for name in listed:
+        assert f"[ ] {name} " in output
+    assert f"[ ] {not_listed} " not in output
