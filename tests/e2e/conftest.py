@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from faultlab_cli.doctor.check import Machine
+
 from tests.e2e.embedded_lab import EmbeddedLab
 from tests.e2e.kind_lab import KindLab
 from tests.e2e.lab import CHAOS_NAMESPACE_LABELS, NEEDS_A_CORE, Lab
@@ -23,7 +25,7 @@ SHORTEST = ("test_deletions.py", "test_kubectl.py", "test_refusals.py")
 
 def pytest_xdist_auto_num_workers() -> int:
     """Each worker has a world. Two cores carry a third one only if no world can starve the others."""
-    return 3 if len(os.sched_getaffinity(0)) > 2 or can_share_cpu() else 2
+    return 3 if Machine().cores() > 2 or can_share_cpu() else 2
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

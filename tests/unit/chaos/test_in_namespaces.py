@@ -15,6 +15,7 @@ from xml.etree import ElementTree
 import pytest
 
 from tests.support import ROOT
+from tests.support.platforms import UNSHARE, require_namespaces
 
 pytestmark = pytest.mark.slow
 
@@ -24,16 +25,13 @@ MOSTLY_WAITING = HERE / "inside_namespaces.py"
 SIDE_BY_SIDE = [[MOSTLY_WAITING], [file for file in INSIDE if file != MOSTLY_WAITING]]
 """The tests that wait for leases do so while the others work."""
 NAMES = re.findall(r"^async def (test_\w+)", "".join(map(Path.read_text, INSIDE)), re.MULTILINE)
-UNSHARE = ["unshare", *([] if os.geteuid() == 0 else ["-Ur"]), "-nmpf", "--mount-proc", "--kill-child"]
 DEADLINE_S = 400
 
 
 @pytest.fixture(scope="module")
 def outcomes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[ElementTree.Element]]:
     """The JUnit elements of the cases of each test inside, by the test's name."""
-    tried = subprocess.run([*UNSHARE, "true"], capture_output=True, text=True, check=False)
-    if tried.returncode != 0:
-        pytest.skip(f"no namespaces on this machine ({tried.stderr.strip()}): see `faultlab doctor`")
+    require_namespaces()
     folders = [tmp_path_factory.mktemp("inside") for _ in SIDE_BY_SIDE]
     with ThreadPoolExecutor(len(folders)) as threads:
         reports = list(threads.map(_run_inside, SIDE_BY_SIDE, folders))

@@ -35,6 +35,7 @@ from faultlab_embedded.world import (
 from faultlab_embedded.world.home import Home
 
 from tests.support import ROOT
+from tests.support.platforms import require_namespaces
 from tests.support.polling import MAX_WAIT_S, wait_until
 
 pytestmark = pytest.mark.e2e
@@ -345,12 +346,11 @@ def test_temporary_state_does_not_come_back_after_a_sigkill(home: Path, start_wo
 
 
 def test_refused_namespaces_are_explained(tmp_path: Path) -> None:
+    require_namespaces()
     shell = 'echo 0 > /proc/sys/user/max_net_namespaces && FAULTLAB_HOME="$1" exec "$2" up'
     faultlab = Path(sys.executable).with_name("faultlab")
     command = ["unshare", "-Ur", "sh", "-c", shell, "-", tmp_path / "home", faultlab]
     ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    if "unshare failed" in ended.stderr:
-        pytest.skip("this machine forbids user namespaces")
     message = " ".join(ended.stderr.split())
     assert "refuses the namespaces" in message
     assert "privileged container" in message, "this root cannot be helped by AppArmor's setting"

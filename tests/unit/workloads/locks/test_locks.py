@@ -22,6 +22,7 @@ from faultlab.locks.lease_renewal import KeptHold
 from faultlab.locks.servers import Servers
 
 from tests.support.concurrently import concurrently
+from tests.support.platforms import require_namespaces
 from tests.support.polling import wait_until
 from tests.unit.workloads.locks.servers import Relay, etcd, free_port, redis, store
 
@@ -259,6 +260,7 @@ def test_who_waits_for_etcds_lock_for_longer_than_the_lease_keeps_the_place(urls
 @pytest.mark.slow
 def test_each_member_of_etcd_is_reached_by_its_own_name(urls: dict[str, str], tmp_path: Path) -> None:
     """Though all have another name in common, as the pods of a service have in the embedded world."""
+    require_namespaces()
     url = urls["etcd"].replace("127.0.0.1", "member.all")
     hosts = tmp_path / "hosts"
     hosts.write_text("127.0.0.2 all\n127.0.0.1 all\n127.0.0.2 other.all\n127.0.0.1 member.all\n")
