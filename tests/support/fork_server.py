@@ -80,13 +80,12 @@ class ForkServer:
         *,
         cwd: Path | None = None,
         env: Mapping[str, str] | None = None,
-    ) -> Process | subprocess.Popen[bytes]:
+    ) -> Process:
         """Starts the program as `python -c PROGRAM ARGUMENTS` would. Call it from one thread at a time."""
-        if sys.platform != "linux":  # macOS has no SOCK_SEQPACKET, and forking is unsafe there.
-            command = [sys.executable, "-c", "\n".join(self._code), *arguments]
-            return subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=stdout, stderr=stderr, cwd=cwd, env=env
-            )
+        # Imported here, because the server runs this file without the package `tests`.
+        from tests.support.platforms import require_linux
+
+        require_linux()  # macOS has no SOCK_SEQPACKET, and the programs are those of pods.
         request = {
             "arguments": [str(each) for each in arguments],
             "cwd": str(cwd or Path.cwd()),

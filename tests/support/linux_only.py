@@ -14,6 +14,7 @@ from tests.support.platforms import NOT_LINUX
 PATHS = (
     "tests/unit/chaos/agent",
     "tests/unit/chaos/injectors",
+    "tests/unit/chaos/relay",
     "tests/unit/chaos/tracing",
     "tests/unit/embedded/node",
 )

@@ -75,6 +75,8 @@ def is_called_by_psutil():
 
 sysconfig.get_config_vars()  # They are loaded from a module that is named after the platform.
 sys.platform = "darwin"
+if hasattr(os, "process_cpu_count"):
+    os.process_cpu_count = os.cpu_count  # On Linux it calls sched_getaffinity.
 platform.system = lambda: "Darwin"
 sys.meta_path.insert(0, NotInstalled())
 builtins.__import__ = import_module

@@ -18,6 +18,7 @@ from faultlab.contract.member import (
 )
 
 from tests.support.free_ports import free_port
+from tests.support.platforms import require_linux
 
 
 def configured(index: int, voters: Sequence[str], **groups: Sequence[str]) -> ConfigurationStatus:
@@ -144,6 +145,7 @@ class FakeMember:
 async def started(count: int) -> AsyncIterator[list[FakeMember]]:
     """Members on addresses of their own and one port, as pods are."""
     port = free_port()
+    require_linux()  # Elsewhere 127.0.0.1 is the only loopback address.
     made = [FakeMember(f"demo-{index}", f"127.77.0.{index + 1}", port) for index in range(count)]
     for member in made:
         await member.start()

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.support.fork_server import ForkServer, Process
+from tests.support.platforms import require_linux
 from tests.support.polling import wait_until
 
 MAIN = "from faultlab.load.main import main; main()"
@@ -27,6 +28,7 @@ TIMEOUT_S = 90
 @contextmanager
 def running(config: Path, port: int, *, new_interpreter: bool = False) -> Iterator[str]:
     """Runs a load, and yields the address of its page. `load.log` and `pid` are put beside `config`."""
+    require_linux()
     arguments = ["--config", str(config), "--listen", "127.0.0.1", "--port", str(port)]
     environment = os.environ | {"NO_PROXY": "127.0.0.1"}
     process: Process | subprocess.Popen[bytes]
