@@ -31,7 +31,7 @@ from faultlab_operator.children.validation_messages import model_problem
 from faultlab_operator.common.times import NS_PER_S, parse_time, wall_ns
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.scenario.collection.run_events import record_step
+from faultlab_operator.scenario.collection.run_events import record_step, record_warnings
 from faultlab_operator.scenario.dry_run import describe_refusal, unsupported_expectations
 from faultlab_operator.scenario.manifests import everything
 from faultlab_operator.scenario.phases import plan
@@ -111,6 +111,8 @@ async def _drive(world: SimulatedWorld) -> tuple[float, Progress]:
         for action in step.actions:
             await world.perform(action)
         record_step(world.recorder, scenario, progress, step.progress, seen, now)
+        if step.progress.phase == "Fault":
+            record_warnings(world.recorder, scenario, seen, now)
         progress = step.progress
         if step.requeue_after_s is None:
             return world.sim.loop.now / 1e9, progress

@@ -20,11 +20,11 @@ from faultlab_operator.faults.agents import Agents
 from faultlab_operator.kube.conditions import set_condition
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.scenario.cleanup import clean_up
-from faultlab_operator.scenario.collection.run_events import record_step
+from faultlab_operator.scenario.collection.run_events import record_step, record_warnings
 from faultlab_operator.scenario.kubernetes import KubernetesWorld
 from faultlab_operator.scenario.phases import Step, cleans_up, plan
 from faultlab_operator.scenario.progress import progress_of, report_url, set_progress, set_verdict
-from faultlab_operator.scenario.resource import Scenario, ScenarioStatus
+from faultlab_operator.scenario.resource import MAX_WARNINGS, Scenario, ScenarioStatus
 from faultlab_operator.scenario.retention import begun
 from faultlab_operator.scenario.run import OngoingRun
 from faultlab_operator.scenario.wait_reasons import waits_for
@@ -93,7 +93,10 @@ class ScenarioReconciler:
         step = plan(scenario.metadata.name, scenario.spec, before, seen, self._services.clock.now())
         problem = await self._perform(world, step)
         step = replace(step, progress=_masked(step.progress, run.secrets.masker))
-        record_step(run.recorder, scenario, before, step.progress, seen, rfc3339(self._services.clock.now()))
+        now = rfc3339(self._services.clock.now())
+        record_step(run.recorder, scenario, before, step.progress, seen, now)
+        if step.progress.phase == "Fault" and (new := record_warnings(run.recorder, scenario, seen, now)):
+            status.warnings = list(dict.fromkeys([*(status.warnings or ()), *new]))[:MAX_WARNINGS]
         await self._write(scenario, run, step, seen, problem)
         if step.progress.phase == "Done":
             await self._close_run(scenario.metadata.uid)

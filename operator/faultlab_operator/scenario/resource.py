@@ -42,6 +42,7 @@ MAX_FAULTS: Final = 500
 MAX_EXTENDED: Final = Duration("1h")
 """The limit of `extendUpTo`, and of any fault's duration."""
 MIN_OPERATIONS_PER_FAULT: Final = 10
+MAX_WARNINGS: Final = 16
 MOST_CHECKS: Final = 32
 LONGEST_CHECK_NAME: Final = 63
 """Limits of the status. verdict.json has all checks, with their whole names."""
@@ -482,6 +483,9 @@ class ScenarioStatus(Status):
         "Inconclusive: the run proves neither.",
     )
     reasons: list[Text] = Field(default_factory=list, max_length=32, description="Why the run is not a Pass.")
+    warnings: Annotated[list[Text], Field(max_length=MAX_WARNINGS)] | None = Field(
+        default=None, description="Which faults were extended, or are likely to meet too few operations."
+    )
     broken_off: bool | None = Field(
         default=None, description="Something went wrong; the rest is only healed, collected and judged."
     )

@@ -2654,6 +2654,13 @@ spec:
                   type: string
                 maxItems: 32
                 type: array
+              warnings:
+                items:
+                  maxLength: 1024
+                  type: string
+                maxItems: 16
+                type: array
+                description: Which faults were extended, or are likely to meet too few operations.
               brokenOff:
                 type: boolean
                 description: Something went wrong; the rest is only healed, collected and judged.

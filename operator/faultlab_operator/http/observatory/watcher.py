@@ -35,6 +35,10 @@ _NO_LOG: Final = LogEnds()
 _WATCHED: Final = frozenset((*SYSTEMS, *FAULTS, "LoadTest", "Scenario"))
 
 
+def _warnings(scenario: Object) -> list[str]:
+    return list((scenario.get("status") or {}).get("warnings") or ())
+
+
 class Watcher:
     """Feeds the journal until `run` is cancelled. There is one per process."""
 
@@ -111,9 +115,14 @@ class Watcher:
                 log.exception("could not take a snapshot of the lab")
             self._failed = True
 
-    def _notice(self, key: Key, _before: Object | None, _now: Object | None) -> None:
+    def _notice(self, key: Key, before: Object | None, now: Object | None) -> None:
         if key.kind in _WATCHED:
             self._news.set()
+        if key.kind == "Scenario" and before is not None and now is not None:
+            now_ms, known = self._now_ms(), _warnings(before)
+            for warning in _warnings(now):
+                if warning not in known:
+                    self._journal.add(Mark(now_ms, "Warning", warning, of=now["metadata"]["uid"]), now_ms)
 
     def _listen(self, systems: frozenset[Key]) -> None:
         for key in systems - self._listening.keys():

@@ -47,8 +47,6 @@ def record_step(
     _record_reasons(recorder, scenario, after.reasons[len(before.reasons) :], seen.load, now)
     _record_changes(recorder, scenario, seen, now)
     _record_waiting(recorder, after, seen, now)
-    if after.phase == "Fault":
-        _record_fault_lengths(recorder, scenario, seen, now)
     for fault in seen.faults.values():
         record_fault(recorder, fault, now)
     _record_load(recorder, scenario, seen.load, now)
@@ -86,20 +84,24 @@ def _record_waiting(recorder: Recorder, progress: Progress, seen: Observation, n
             recorder.add_once("scenario", "NotReadyYet", message, now, subject=str(system))
 
 
-def _record_fault_lengths(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> None:
-    """Records which faults were extended, and warns if the next one is likely to meet too few operations."""
-    spec = scenario.spec
+def record_warnings(recorder: Recorder, scenario: Scenario, seen: Observation, now: str) -> list[str]:
+    """Records which faults were extended, and whether the next one is likely to meet too few operations.
+
+    Returns the messages that are new.
+    """
+    spec, events = scenario.spec, []
     for name in extensions_s(scenario.metadata.name, spec, seen):
         message = (
             f"the fault is extended to {seen.faults[name].record.spec['duration']}, so that it meets "
             f"{needed_operations(spec, seen.load)} operations at the load's current rate"
         )
-        recorder.add_once("scenario", "FaultExtended", message, now, subject=name)
+        events.append(recorder.add_once("scenario", "FaultExtended", message, now, subject=name))
     names = [fault_name(scenario.metadata.name, index) for index in range(len(spec.timeline))]
     pending = [index for index, name in enumerate(names) if name not in seen.faults]
     index = min(pending, key=lambda index: spec.timeline[index].at.ms, default=None)
     if index is not None and (warning := describe_shortfall(spec, index, seen)):
-        recorder.add_once("scenario", "FaultTooShort", warning, now, subject=names[index])
+        events.append(recorder.add_once("scenario", "FaultTooShort", warning, now, subject=names[index]))
+    return [event.message for event in events if event is not None]
 
 
 def _record_load(recorder: Recorder, scenario: Scenario, load: LoadSeen, now: str) -> None:

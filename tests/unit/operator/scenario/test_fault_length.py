@@ -15,7 +15,7 @@ from faultlab_operator.api import Scenario, ScenarioSpec
 from faultlab_operator.common.times import format_time
 from faultlab_operator.runs.record import EVENTS_FILE
 from faultlab_operator.runs.recorder import Recorder
-from faultlab_operator.scenario.collection.run_events import record_step
+from faultlab_operator.scenario.collection.run_events import record_warnings
 from faultlab_operator.scenario.fault_length import describe_shortfall
 from faultlab_operator.scenario.phases import Step, plan
 from faultlab_operator.scenario.steady.last_periods import MAX_OVERTIME_S, LastPeriods
@@ -101,7 +101,7 @@ def test_the_run_announces_a_fault_that_is_too_short_or_extended(
     scenario = Scenario(metadata={"name": "run"}, spec=spec(timeline=[entry("5s", extendUpTo=limit)]))
     recorder = Recorder(tmp_path)
     for _ in range(2):
-        record_step(recorder, scenario, IN_FAULT, IN_FAULT, seen, format_time(EPOCH))
+        record_warnings(recorder, scenario, seen, format_time(EPOCH))
     recorder.close()
     events = map(msgspec.json.decode, (tmp_path / EVENTS_FILE).read_bytes().splitlines())
     announced = [event for event in events if event["type"].startswith("Fault")]

@@ -75,6 +75,21 @@ async def first(updates: AsyncIterator[tuple[str, Change]], kind: type, **fields
     raise AssertionError("the stream ended")
 
 
+async def test_a_runs_new_warning_is_a_mark(page: aiohttp.ClientSession, lab: Room) -> None:
+    def scenario(*warnings: str) -> dict[str, Any]:
+        metadata = {"name": "run", "namespace": "lab", "uid": "r", "resourceVersion": str(len(warnings))}
+        spec = {"load": {"system": {"kind": "RaftCluster", "name": "demo"}}}
+        return {"kind": "Scenario", "metadata": metadata, "spec": spec, "status": {"warnings": [*warnings]}}
+
+    async with page.get("/v1/lab/stream") as answer:
+        updates = changes(answer)
+        await first(updates, Lab)
+        lab.cache.put(scenario("known"))
+        lab.cache.put(scenario("known", "the fault is too short"))
+        mark = await first(updates, Mark, event="Warning")
+        assert (mark.message, mark.of) == ("the fault is too short", "r")
+
+
 async def test_it_begins_with_the_lab_and_reports_what_changes(
     page: aiohttp.ClientSession, lab: Room
 ) -> None:
