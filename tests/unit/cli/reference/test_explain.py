@@ -86,6 +86,7 @@ def test_a_check_says_what_it_measures_and_against_which_bound() -> None:
     assert "a new leader's first is at most atMost Fails if: it exceeds atMost" in explain("failover")
     assert "write skew; the order in real time counts" in explain("strictSerializable")
     for name, found in explained().items():
+        assert "<function" not in str(found.facts()), name
         if found.needs:
             assert all("`atMost`" in text or "`atLeast`" in text for text in found.outcomes()), name
 
