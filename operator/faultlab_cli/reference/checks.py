@@ -137,7 +137,7 @@ class Explained:
             return f"{_MEASURED[check.name]} {holds}", fails
         if level := CHECKED_LEVELS.get(check.name):
             anomalies = _FORBIDDEN_CYCLES[level.rule] + _FURTHER_EDGES[level.order]
-            return "the history has none of the anomalies that this level forbids", f"the history has {anomalies}"
+            return "the history has no anomaly that this level forbids", f"the history has {anomalies}"
         return check.held, check.violated
 
     def facts(self) -> list[tuple[str, str]]:

@@ -13,7 +13,14 @@ from faultlab_cli.runs.scenario_file import select_scenarios
 from faultlab_cli.validation.destination import Destination
 from faultlab_cli.validation.locations import changed_paths, line_of, locate
 from faultlab_cli.validation.manifest import systems_in
-from faultlab_cli.validation.mistakes import MAX_MISTAKES, Diagnostic, FieldPath, Mistake, raise_for_mistakes
+from faultlab_cli.validation.mistakes import (
+    MAX_MISTAKES,
+    Cause,
+    Diagnostic,
+    FieldPath,
+    Mistake,
+    raise_for_mistakes,
+)
 from faultlab_cli.validation.schemas import API_VERSION
 from faultlab_operator import overrides
 
@@ -26,12 +33,14 @@ def check_scenarios(request: Request, destination: Destination) -> list[tuple[Ma
     Raises a CliError that lists the mistakes of all of them. Warnings go to `request.tell`.
     """
     manifests = request.read()
+    file = SCENARIOS.file(request.given)
     try:
-        selected = select_scenarios(manifests, SCENARIOS.file(request.given), request.only)
+        select_scenarios(manifests, file, only=None)
     except CliError:
         # The options cannot be applied to such a file, but its other mistakes can still be found.
-        raise_for_mistakes(_diagnose_as_written(manifests, destination), _CONSEQUENCE)
+        raise_for_mistakes(_diagnose_as_written(manifests, request, destination), _CONSEQUENCE)
         raise
+    selected = select_scenarios(manifests, file, request.only)
     checked = []
     diagnostics = []
     planned: list[tuple[str, str]] = []
@@ -72,14 +81,19 @@ def _find_mistakes(
     return mistakes
 
 
-def _diagnose_as_written(manifests: Sequence[Manifest], destination: Destination) -> list[Diagnostic]:
+def _diagnose_as_written(
+    manifests: Sequence[Manifest], request: Request, destination: Destination
+) -> list[Diagnostic]:
     diagnostics = []
     for manifest in manifests:
         document = manifest.document
         if not isinstance(document, dict):
             continue
         if document.get("kind") == SCENARIO:
-            diagnostics += locate(manifest, _find_mistakes(document, destination))
+            mistakes = _find_mistakes(document, destination)
+            if request.locustfile or request.client:  # The rules would miss the code that these options add.
+                mistakes = [mistake for mistake in mistakes if mistake.cause is not Cause.BROKEN_RULE]
+            diagnostics += locate(manifest, mistakes)
         elif "kind" not in document or str(document.get("apiVersion")).startswith("faultlab"):
             diagnostics += locate(manifest, destination.find_mistakes(document))
     return diagnostics

@@ -156,6 +156,7 @@ def test_a_later_scenario_is_checked_before_the_first_runs_unless_it_is_left_out
     text = f"{VALID}---\n---\n{edited('first', 'second', 'replicas', 'replica')}"
     (reported,) = run(text)
     assert reported.startswith("s.yaml:33: ")
+    assert "no such Scenario" in str(CliRunner().invoke(app, ["run", "s.yaml", "--only", "third"]).exception)
     result = CliRunner().invoke(app, ["run", "s.yaml", "--only", "first"])
     assert isinstance(result.exception, StartedError)
 
