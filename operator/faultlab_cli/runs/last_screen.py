@@ -25,6 +25,7 @@ from faultlab_operator.common.formatting import counted, names
 from faultlab_operator.common.presentation import CheckState, check_state
 from faultlab_operator.judge.declared import declaration
 from faultlab_operator.judge.doubts import ABORTED, DOUBTS, INTERRUPTED
+from faultlab_operator.judge.expectations import ANOMALY_OCCURRED
 from faultlab_operator.judge.lesson.happened import failures
 from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.judge.released import upgraded
@@ -130,17 +131,28 @@ def _checks(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
     states = list(CHECK_KINDS)
     others = [check for check in verdict.checks if check.result != "fail"]
     checks = [*failures(verdict.checks), *sorted(others, key=lambda check: states.index(check_state(check)))]
-    check_names = [Text(single_line(check.name), "bold") for check in checks]
-    name_width = min(max((name.cell_len for name in check_names), default=0), width * 2 // 5)
+    check_names = [_shorten(check.name, width * 9 // 20) for check in checks]
+    name_width = max((name.cell_len for name in check_names), default=0)
     for position, (check, name) in enumerate(zip(checks, check_names, strict=True)):
         state = check_state(check)
-        name.truncate(name_width, overflow="ellipsis", pad=True)
+        name.align("left", name_width)
         label = Text.assemble("  ", MARKS[state], " ", name, "  ")
         priority = _check_priority(check, position)
         share = 2 if priority is _Priority.LEADING_CHECK else 1
         if position == 0 and state in ("fail", "unknown"):  # Its message is the reason for the verdict.
             share = MAX_REASON_LINES
-        yield Paragraph(label, check.message, priority, CHECK_KINDS[state], share)
+        message = check.message.removeprefix(ANOMALY_OCCURRED)  # The check's name and mark say that.
+        yield Paragraph(label, message, priority, CHECK_KINDS[state], share)
+
+
+def _shorten(check_name: str, width: int) -> Text:
+    """Cuts a long name in the middle, because its end says which part or endpoint was checked."""
+    name = Text(single_line(check_name), "bold")
+    if name.cell_len <= width:
+        return name
+    end = name[-(width // 3 + 1) :]
+    name.truncate(width - end.cell_len, overflow="ellipsis")
+    return name.append_text(end)
 
 
 def _check_priority(check: CheckRecord, position: int) -> _Priority:
@@ -184,11 +196,12 @@ def _reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
 
 
 def _remedies(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
-    """Yields what to change about an Inconclusive run, in the order of its reasons."""
+    """Yields what to change about an Inconclusive run, the most important first."""
     if verdict.verdict != "Inconclusive":
         return
     doubts = [DOUBTS[name] for name in verdict.doubts if name in DOUBTS]
-    doubts.sort(key=lambda doubt: (doubt is not ABORTED, not doubt.invalidates))
+    # The remedy for an interruption is the least specific, so it comes last.
+    doubts.sort(key=lambda doubt: (doubt is not ABORTED, doubt is INTERRUPTED, not doubt.invalidates))
     remedies = [doubt.remedy for doubt in doubts]
     undecided = [check.check for check in verdict.checks if check.result == "unknown" and check.check]
     if undecided and not doubts:

@@ -89,7 +89,7 @@ def offered_enough(operations: Sequence[Operation], steady: Window) -> str | Non
         return None
     return (
         f"{offered:.0f} writes/s were offered before the fault; below {MINIMUM_WRITES_PER_S:.0f} writes/s "
-        "the gaps between writes are too coarse to state milliseconds"
+        "the gaps between writes are too long for an exact time"
     )
 
 

@@ -24,6 +24,9 @@ from faultlab_operator.systems.checks import Invariant, Measure, Measurement, Of
 ALWAYS_CHECKED = "invariants"
 """Allowed in `expect` but redundant, since every invariant is always checked."""
 
+ANOMALY_OCCURRED = "the expected anomaly occurred: "
+"""The start of the message of a check that passed because it found its anomaly."""
+
 
 def check_expectations(expect: Sequence[ExpectEntry], findings: Findings) -> list[CheckRecord]:
     """One record for each entry of `spec.expect` in its order, then each invariant that is not among them.
@@ -187,7 +190,7 @@ def _opposite(entry: ExpectEntry, found: CheckRecord) -> CheckRecord:
     if entry.prevented_by and (found.result == "pass" or was_never_tested(found)):
         return prevented(found, entry.prevented_by)
     if found.result == "fail":
-        text = f"the expected anomaly occurred: {found.message}"
+        text = f"{ANOMALY_OCCURRED}{found.message}"
         return msgspec.structs.replace(found, result="pass", message=text)
     if found.result == "pass":
         text = f"the anomaly was expected and did not occur: {found.message}"

@@ -55,14 +55,14 @@ def calibration_notes(
     if wanted and due and due / steady.seconds < MET * wanted:
         writes = offered_writes_per_s(operations, steady)
         remarks.append(
-            f"This machine managed {due / steady.seconds:.0f} of the {wanted:.0f} operations/s that were "
-            f"wanted ({writes:.0f} writes/s), and was given no more."
+            f"This machine managed {due / steady.seconds:,.0f} of the {wanted:,.0f} operations/s that were "
+            f"wanted ({writes:,.0f} writes/s), and was given no more."
         )
     late_ms = _median_ms(activity(operations).latencies - Activity(_during(operations, faults)).latencies)
     # Where a system refuses what it has no capacity for, others wait for it, on any machine.
     if late_ms is not None and late_ms > limit_ms and share_served(operations) is None:
         remarks.append(
-            f"Half of the answers took longer than {late_ms:.0f} ms, even while nothing was cut off: "
+            f"Half of the answers took longer than {late_ms:,.0f} ms, even while nothing was cut off: "
             + (
                 "this machine was slow."
                 if wanted

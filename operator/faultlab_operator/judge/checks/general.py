@@ -180,9 +180,7 @@ def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
         damage = _too_long(f"{lasted} longer than", measure.longer_than_ms, measure)
         return CheckRecord(name, "fail", 0, 0.0, f"{measure.reason}; {expected}", damage=damage)
     if measure.at_most_ms is not None and measure.at_most_ms <= limit.ms:
-        compared = (
-            f"{milliseconds(measure.at_most_ms)} or less; {expected} (an upper bound, as {measure.reason})"
-        )
+        compared = f"{milliseconds(measure.at_most_ms)} or less, measured from sparse writes; {expected}"
         return CheckRecord(name, "pass", 0, 0.0, compared)
     if measure.ms is not None:
         length_ms, damage = measure.ms, _too_long(lasted, measure.ms, measure)
@@ -198,7 +196,7 @@ def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
     if excuse := _blame_machine(measure, length_ms - limit.ms, findings):
         return CheckRecord(name, "unknown", 0, 0.0, f"{compared}; but {excuse}: {ADVICE}", busy_machine=True)
     if length_ms <= limit.ms:
-        return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {measure.reason}")
+        return CheckRecord(name, "unknown", 0, 0.0, f"{compared}; {measure.reason}")
     return CheckRecord(name, "fail", 0, 0.0, compared, damage=damage)
 
 

@@ -108,6 +108,20 @@ def test_checks_are_aligned_and_wrapped_with_the_failed_ones_first() -> None:
     assert lines[-1].startswith(" FAIL  1 of 3 checks failed: ")
 
 
+def test_long_names_of_checks_keep_their_distinguishing_ends() -> None:
+    checks = [check(f"errorRate during fault of GET /a/rather/long/path/{end}") for end in ("cart", "books")]
+    cart, books = screen(verdict_of("Pass", checks))[3:5]
+    assert cart.endswith("/cart  a message")
+    assert books.endswith("/books  a message")
+    assert len(cart) == len(books) < 65
+
+
+def test_a_remark_that_a_check_states_too_is_left_out() -> None:
+    lesson = {"remarks": ("Said twice.", "Said once."), "remarks_in_checks": ("Said twice.",)}
+    lines = screen(verdict_of("Pass", [check("failover")], lesson))
+    assert [line for line in lines if "Said" in line] == ["  Said once."]
+
+
 def test_an_inconclusive_run_ends_with_its_reason_and_its_remedy() -> None:
     reason = SLOW_WARM_UP.about(rate=118, minimum=200).text
     lines = screen(verdict_of("Inconclusive", [check("failover")], reasons=(reason,), doubts=("slowWarmUp",)))

@@ -155,7 +155,7 @@ def test_a_machine_that_managed_less_than_was_wanted_is_reported(tmp_path: Path)
     verdict = judged(made, tmp_path)
     assert verdict.verdict == "Pass"
     (note,) = verdict.notes
-    assert note.startswith("This machine managed 400 of the 1000 operations/s that were wanted (2")
+    assert note.startswith("This machine managed 400 of the 1,000 operations/s that were wanted (2")
     assert verdict.story[0] == note
 
 

@@ -81,7 +81,7 @@ def test_the_reason_names_the_machine_once(tmp_path: Path, check: str) -> None:
     run = failover_run(2200, DENSE, expect=[{"check": check, "atMost": "1500ms"}])
     (reason,) = judged(add_machine(run, 10), tmp_path).reasons
     assert reason.startswith(f"{check} is unknown: 2,205 ms")
-    assert "this machine may have added 1000 ms" in reason
+    assert "this machine may have added 1,000 ms" in reason
 
 
 @pytest.mark.parametrize(("stall_ms", "verdict"), [(1000, "Inconclusive"), (300, "Fail")])
