@@ -1,6 +1,5 @@
 """Locust's dashboard for a LockComparison: what it counts, and what it refuses."""
 
-import json
 import signal
 import sys
 from collections.abc import Iterator
@@ -17,6 +16,7 @@ from faultlab.load.stats.ticks import Tick
 from faultlab.systems.locks.dashboard.calls import TICK_DELAY_MS, CallCounts
 
 from tests.support.free_ports import free_port
+from tests.support.platforms import needs_linux
 from tests.support.polling import wait_until
 from tests.unit.workloads.locks.servers import started
 
@@ -57,6 +57,7 @@ def test_errors_that_differ_only_in_numbers_are_one_row() -> None:
     assert (error.error, error.count, error.last_ms) == ("redis release: no answer from port …", 2, 5000)
 
 
+@needs_linux
 @pytest.mark.slow
 def test_the_dashboard_counts_each_call_once_and_refuses_to_steer(tmp_path: Path) -> None:
     port = free_port()
@@ -102,6 +103,6 @@ def test_the_dashboard_counts_each_call_once_and_refuses_to_steer(tmp_path: Path
         assert send(ClientsReport("a", 2, [], 4)) == 204
         status = page.get("/faultlab/status").json()
         assert (status["ok"], status["fail"]) == (3, 1)
-        assert json.loads(page.get("/faultlab/timeline").text)["errors"][0]["error"] == "etcd write: stale"
+        assert page.get("/faultlab/timeline").json()["errors"][0]["error"] == "etcd write: stale"
         for path in ("/tasks", "/logs", "/exceptions", "/stats/report", "/stats/failures/csv"):
             assert page.get(path).status_code == 200, path

@@ -17,8 +17,10 @@ from faultlab.history.events import Event
 from faultlab.history.operations import pair_events
 from faultlab.locks.servers import Servers
 
+from tests.support.platforms import needs_linux
 from tests.unit.workloads.locks.servers import free_port, redis, started
 
+pytestmark = needs_linux
 BIN = Path(sys.executable).parent
 
 

@@ -11,9 +11,8 @@ from typing import Final
 from faultlab.fast_imports import without_collections
 
 _SKIP_PATCHING: Final = "LOCUST_SKIP_MONKEY_PATCH"
-_UNUSED_MODULES: Final = ("locust.web", "locust.contrib.fasthttp")
-"""Locust's web server and HTTP client. They take most of its import time, and every pod of clients would pay
-for them."""
+_UNUSED_MODULES: Final = ("locust.web", "locust.clients", "locust.contrib.fasthttp")
+"""Locust's web server and HTTP clients. Every pod of clients would spend time on importing them."""
 
 
 class _Placeholder(ModuleType):

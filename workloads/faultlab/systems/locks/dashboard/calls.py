@@ -20,7 +20,7 @@ class CallCounts:
     def __init__(self) -> None:
         self.totals: Counter[CallOutcome] = Counter()
         self._errors: defaultdict[str, errors.Errors] = defaultdict(errors.Errors)
-        """By backend, so that one backend's errors cannot crowd out another's."""
+        """The errors of each backend. Each has its own limit, so that none crowds out another's."""
         self._open_ticks: defaultdict[int, list[tuple[str, Call]]] = defaultdict(list)
         self._closed_until_ms = 0
 
