@@ -6,7 +6,7 @@ import { kubectlRun } from "../ui/world.ts";
 
 const WAYS = [
   ["see", "See one failover", "a minute", "Cut off the leader of a cluster under load, and watch another take over.", "faultlab run raft-leader-partition"],
-  ["learn", "Learn", "an hour", "Ten lessons on distributed systems: predict what a fault will do, then watch it.", "faultlab learn"],
+  ["learn", "Learn", "an hour", "A first hour of ten lessons, with many more behind it: predict what a fault will do, then watch it.", "faultlab learn"],
   ["test", "Test your own service", "ten minutes", "The lab looks at a Kubernetes namespace and proposes what to break.", "faultlab try NAMESPACE"],
 ] as const;
 

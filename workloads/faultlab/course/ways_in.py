@@ -25,7 +25,7 @@ WAYS_IN: Final = (
         "learn",
         "Learn",
         "an hour",
-        "Ten lessons on distributed systems: predict what a fault will do, then watch it.",
+        "A first hour of ten lessons, with many more behind it: predict what a fault will do, then watch it.",
         "faultlab learn",
     ),
     WayIn(
