@@ -205,7 +205,7 @@ def test_no_output_of_a_run_has_a_secret(world_lab: Lab, namespace: str, tmp_pat
     # The operator too refuses the stored manifest.
     assert world_lab.faultlab("delete", "scenario", "careless", "-n", namespace).returncode == 0
     again = yaml.safe_load(SCENARIO) | {"metadata": {"name": "again"}, "spec": verdict["settings"]}
-    assert world_lab.apply(tmp_path, namespace, again).returncode == 0
+    world_lab.put(namespace, again)
     refusal = wait_until(
         lambda: world_lab.status_of("scenario", "again", namespace).get("reasons"), "it is refused"
     )
