@@ -3,8 +3,7 @@
 import ast
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +15,8 @@ from faultlab_chaos.injectors import INJECTORS
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import started_ticks, status_of
+
+from tests.support.polling import wait_until
 
 LEASE_MS = 60_000
 LOAD_IO_CALLS = f"exec(open({str(Path(__file__).with_name('io_calls.py'))!r}).read())"
@@ -33,13 +34,6 @@ for line in sys.stdin:
         result = errno.errorcode[error.errno]
     print(repr(result), flush=True)
 """
-
-
-def until(condition: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + 2 * TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < deadline, f"never {what}"
-        time.sleep(0.005)
 
 
 class Program:
@@ -119,7 +113,7 @@ class Node(ContainerFinder):
         return next(each for each in self.injectors[type(injection)].active() if each.id == injection.id)
 
     def proven(self, injection: Injection) -> InjectionState:
-        until(lambda: self.state(injection).applied, "proven")
+        wait_until(lambda: self.state(injection).applied, "proven")
         return self.state(injection)
 
     def heal(self, injection: Injection) -> InjectionState:

@@ -14,7 +14,8 @@ from faultlab_chaos.tracing import vdso
 from faultlab_chaos.tracing.architectures import ARCHITECTURES, NATIVE
 from faultlab_chaos.tracing.architectures.base import Hook
 
-from tests.unit.chaos.tracing.nodes import Node, Program, until
+from tests.support.polling import wait_until
+from tests.unit.chaos.tracing.nodes import Node, Program
 
 ARM64 = ARCHITECTURES["aarch64"]
 PACIASP, BTI_C, CMP, ADR, SVC, RET = 0xD503233F, 0xD503245F, 0x71003C1F, 0x10FED483, 0xD4000001, 0xD65F03C0
@@ -150,7 +151,7 @@ def goes_on(node: Node, program: Program) -> None:
         return int.from_bytes((node.folder / "rounds").read_bytes(), "little")
 
     before = rounds()
-    until(lambda: rounds() > before + 1, "went on")
+    wait_until(lambda: rounds() > before + 1, "went on")
 
 
 def start_checking(node: Node, *, calls: bool = False, scalable: bool = False) -> Program:

@@ -16,7 +16,8 @@ from faultlab_chaos.injectors.disk.injector import DiskInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.holds import Holder
 
-from tests.unit.chaos.tracing.nodes import LEASE_MS, LOAD_IO_CALLS, Node, Program, until
+from tests.support.polling import wait_until
+from tests.unit.chaos.tracing.nodes import LEASE_MS, LOAD_IO_CALLS, Node, Program
 
 
 def disk(program: Program, name: str = "f", **fields: Any) -> DiskInjection:
@@ -149,7 +150,7 @@ def test_a_failed_fsync_saves_nothing_from_a_kill_fault(node: Node, program: Pro
     program("os.write(os.open('other', os.O_CREAT | os.O_WRONLY), b'kept')")
     assert program("os.write(log, b'lost'), os.fsync(log)") == "EIO"
     node.apply(*faults, ProcessInjection("k", LEASE_MS, killed=(program.pod,), unseen=True))
-    until(lambda: node.state(faults[0]).damage, "lost anything")
+    wait_until(lambda: node.state(faults[0]).damage, "lost anything")
     assert program.process.poll() is None
     assert node.heal(faults[0]).damage == (Damage(f"{node.folder}/log", 3, lost_bytes=4),)
     assert [(node.folder / name).read_bytes() for name in ("log", "other")] == [b"old", b"kept"]
@@ -192,7 +193,7 @@ def test_exactly_the_listed_bits_are_flipped_once_and_only_on_the_volume(
     assert max(each.offset for each in damage) < 100
     assert [file.read_bytes() for file in (target, *spared)] == [expected, content, content]
     node.apply(again := replace(fault, id="g", bits=1, every_ms=100))
-    until(lambda: len(node.state(again).damage) > 1, "repeated")
+    wait_until(lambda: len(node.state(again).damage) > 1, "repeated")
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,8 @@ from faultlab_chaos.tracing.architectures import NATIVE
 from faultlab_chaos.tracing.processes import tree_of
 
 from tests.support.platforms import require_namespaces
-from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program, until
+from tests.support.polling import wait_until
+from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program
 
 AGENT = """
 import sys
@@ -59,7 +60,7 @@ def test_a_delayed_call_completes_after_the_lease_whatever_happens_to_the_worker
         pidfd_send_signal(worker, number)
     os.close(worker)
     assert program.receive() == 4
-    until(lambda: not program.tracer, "detached")
+    wait_until(lambda: not program.tracer, "detached")
 
 
 def test_a_fault_ends_with_its_agent_and_is_a_leftover_to_another(node: Node, program: Program) -> None:
@@ -71,7 +72,7 @@ def test_a_fault_ends_with_its_agent_and_is_a_leftover_to_another(node: Node, pr
         assert "still traced" in ProcessInjector(node).leftovers()[0].description
         agent.kill()
     assert program.receive() is None
-    until(lambda: not ProcessInjector(node).leftovers(), "detached")
+    wait_until(lambda: not ProcessInjector(node).leftovers(), "detached")
 
 
 def test_a_killed_worker_is_replaced_and_never_garbles_a_call(node: Node, program: Program) -> None:
@@ -94,7 +95,7 @@ while not os.path.exists("stop"):
         worker = program.tracer
         assert worker
         os.kill(worker, signal.SIGKILL)
-        until(lambda: node.state(fault).message == "its tracer was killed", "noticed")
+        wait_until(lambda: node.state(fault).message == "its tracer was killed", "noticed")
     (node.folder / "stop").touch()
     assert program.receive() == (node.folder / "log").stat().st_size
 

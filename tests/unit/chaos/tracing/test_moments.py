@@ -14,7 +14,8 @@ from faultlab_chaos.contract.wire import (
     Trigger,
 )
 
-from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program, until
+from tests.support.polling import wait_until
+from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program
 
 THIRD = Trigger("prepared", nth=3)
 STEPS = (
@@ -88,6 +89,6 @@ def test_no_signal_is_raised_unless_a_tracer_waits_for_that_moment(node: Node, p
     worker = program.tracer
     assert worker
     os.kill(worker, signal.SIGKILL)
-    until(lambda: not program.tracer, "detached")
+    wait_until(lambda: not program.tracer, "detached")
     program("[moment('prepared') for _ in range(9)]")
     assert (node.folder / "log").read_text() == "!"

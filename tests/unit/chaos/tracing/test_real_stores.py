@@ -14,8 +14,9 @@ from faultlab_chaos.contract.wire import DiskInjection
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 
 from tests.support.free_ports import free_ports
+from tests.support.polling import wait_until
 from tests.support.programs import ETCD, REDIS, executable
-from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program, until
+from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program
 
 
 def succeeds(call: Callable[[], object]) -> bool:
@@ -29,7 +30,7 @@ def start_redis(node: Node, appendfsync: str) -> tuple[Program, redis.Redis]:
     options = f"--port 0 --unixsocket s --logfile /dev/null --appendonly yes --appendfsync {appendfsync}"
     server = node.start(command=[executable(REDIS), *options.split()])
     client = redis.Redis(unix_socket_path=f"/proc/{server.pid}/cwd/s", retry=None)
-    until(lambda: succeeds(client.dbsize), "ready")
+    wait_until(lambda: succeeds(client.dbsize), "ready")
     return server, client
 
 
@@ -52,7 +53,7 @@ def test_redis_refuses_writes_on_a_full_disk_and_recovers(node: Node) -> None:
     with pytest.raises(redis.ResponseError, match="No space left"):
         client.incr("n")
     node.apply()
-    until(lambda: succeeds(lambda: client.incr("n")), "recovered")
+    wait_until(lambda: succeeds(lambda: client.incr("n")), "recovered")
 
 
 @pytest.mark.slow
@@ -72,7 +73,7 @@ def test_etcd_is_slowed_exits_on_a_failed_fsync_and_loses_nothing_acknowledged(n
 
     def start() -> Program:
         started = node.start(command=[executable(ETCD), *options.split()])
-        until(lambda: succeeds(lambda: ask("range")), "ready")
+        wait_until(lambda: succeeds(lambda: ask("range")), "ready")
         return started
 
     server = start()

@@ -20,11 +20,13 @@ from faultlab_chaos.injectors.stress.cgroups import Cgroups
 from faultlab_chaos.injectors.stress.injector import StressInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.tracing.effects.oom_kills import OomKills
+from faultlab_chaos.tracing.effects.process import Throttle
 from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import cpu_seconds
 
 from tests.support.platforms import UNSHARE, require_namespaces
-from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program, until
+from tests.support.polling import wait_until
+from tests.unit.chaos.tracing.nodes import LEASE_MS, Node, Program
 
 MIB = 2**20
 POD_SLICE = "kubepods-pod0b1c2d3e_0000_4000_8000_123456789abc.slice"
@@ -57,6 +59,21 @@ def hogs(cgroup: Path) -> list[int]:
     return [int(each) for each in (cgroup / "cgroup.procs").read_text().split()[1:]]
 
 
+@pytest.mark.parametrize("late_s", [0.0, 0.01])
+def test_a_throttle_holds_for_its_share_of_the_time_though_it_wakes_late(
+    monkeypatch: pytest.MonkeyPatch, late_s: float
+) -> None:
+    monkeypatch.setattr("faultlab_chaos.tracing.effects.process.status_of", lambda _: {"State": "t"})
+    throttle = Throttle(os.getpid(), 0.8)
+    throttle.begin()
+    try:
+        for _ in range(100):
+            throttle.wake(throttle.wake_at + late_s)
+    finally:
+        throttle.end()
+    assert throttle.counters["heldSeconds"] / throttle.counters["seconds"] == pytest.approx(0.8, abs=0.01)
+
+
 @pytest.mark.slow
 def test_without_its_own_cgroup_a_container_is_held_for_part_of_the_time(
     node: Node, program: Program
@@ -66,10 +83,10 @@ def test_without_its_own_cgroup_a_container_is_held_for_part_of_the_time(
     node.apply(fault)
     began, used = time.monotonic(), cpu_seconds(program.pid)
     program.send("any(iter(int, 1))")
-    until(lambda: node.state(fault).counters.get("seconds", 0) > 0.7, "measured")
+    wait_until(lambda: node.state(fault).counters.get("seconds", 0) > 0.7, "measured")
     assert cpu_seconds(program.pid) - used < 0.4 * (time.monotonic() - began)
     counters = node.heal(fault).counters
-    assert counters["heldSeconds"] / counters["seconds"] == pytest.approx(0.8, abs=0.2)
+    assert 0 < counters["heldSeconds"] < counters["seconds"]
     assert (hogs(shared), state_of(program.pid)) == ([], "R")
 
 
@@ -77,12 +94,12 @@ def test_without_its_own_cgroup_a_container_is_held_for_part_of_the_time(
 def test_two_throttles_add_up_and_the_second_outlasts_the_first(node: Node, program: Program) -> None:
     first, second = stress(program, "a", held_percent=5), stress(program, "b", held_percent=90)
     node.apply(first, second)
-    until(lambda: node.state(first).counters.get("seconds", 0) > 0.5, "measured")
+    wait_until(lambda: node.state(first).counters.get("seconds", 0) > 0.5, "measured")
     counters = node.state(first).counters
     assert counters["heldSeconds"] > 0.3 * counters["seconds"]
     node.apply(second)
-    until(lambda: state_of(program.pid) != "t", "resumed")
-    until(lambda: state_of(program.pid) == "t", "held again")
+    wait_until(lambda: state_of(program.pid) != "t", "resumed")
+    wait_until(lambda: state_of(program.pid) == "t", "held again")
 
 
 def test_cpu_hogs_join_the_cgroup_and_die_with_the_worker(node: Node, program: Program) -> None:
@@ -94,7 +111,7 @@ def test_cpu_hogs_join_the_cgroup_and_die_with_the_worker(node: Node, program: P
     worker = program.tracer
     assert worker
     os.kill(worker, signal.SIGKILL)
-    until(lambda: all(state_of(hog) in ("", "Z") for hog in hogs(cgroup)), "ended")
+    wait_until(lambda: all(state_of(hog) in ("", "Z") for hog in hogs(cgroup)), "ended")
 
 
 @pytest.mark.slow
@@ -112,7 +129,7 @@ def test_memory_is_taken_and_only_an_oom_kill_is_attributed_to_it(
     (cgroup / ("memory.oom_control" if v1 else "memory.events")).write_text(f"oom_kill {oom_kills}\n")
     program.crash()
     assert node.heal(fault).counters.get("memberKills", 0) == oom_kills
-    until(lambda: state_of(hog) in ("", "Z"), "ended")
+    wait_until(lambda: state_of(hog) in ("", "Z"), "ended")
 
 
 @pytest.mark.slow
