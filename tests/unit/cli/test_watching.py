@@ -39,6 +39,7 @@ from faultlab_cli.watching.state import LabState, condition_of, in_namespace
 from faultlab_cli.watching.stream import Connection, Feed, follow, until_now
 from faultlab_cli.watching.words import QUIET_MS, MarkExtractor
 
+from tests.support.polling import wait_until
 from tests.unit.cli.cli_cluster import Cluster, operator, proxied
 
 SYSTEM, LOAD, FAULT = "Kind/ns/demo", "LoadTest/ns/demo", "Cut/ns/cut-1"
@@ -241,10 +242,7 @@ def test_the_terminal_is_left_as_it_was_and_no_early_key_is_lost(monkeypatch: py
         with contextlib.suppress(KeyboardInterrupt), keyboard() as pressed:
             assert termios.tcgetattr(inside) != before
             os.write(outside, b"q")
-            deadline = time.monotonic() + 5
-            while not (keys := pressed()) and time.monotonic() < deadline:
-                time.sleep(0.001)
-            assert keys == ["q"]
+            assert wait_until(pressed) == ["q"]
             raise KeyboardInterrupt
         assert termios.tcgetattr(inside) == before
     os.close(outside)

@@ -40,6 +40,7 @@ def test_wrong_zones_are_refused(wrong: dict[str, Any], message: str) -> None:
         chosen(ZONES | wrong)
 
 
+@pytest.mark.usefixtures("short_waits")
 async def test_zones_come_from_the_labels_of_nodes_and_follow_a_role() -> None:
     lab = make_lab()
     for node in ("node-0", "node-1"):

@@ -15,6 +15,8 @@ from tests.support.polling import until
 from tests.unit.operator.faults.driving import driven
 from tests.unit.operator.faults.fakes import NAMESPACE, Lab, make_lab
 
+pytestmark = pytest.mark.usefixtures("short_waits")
+
 SHOP = {"system": {"kind": "ExistingSystem", "name": "shop"}}
 WEB, CACHE = {"labels": {"app": "web"}}, {"labels": {"app": "cache"}}
 BETWEEN = {"type": "isolate", "with": CACHE, "towards": WEB}
