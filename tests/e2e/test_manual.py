@@ -21,6 +21,7 @@ from tests.e2e.embedded_lab import EmbeddedLab
 from tests.e2e.lab import ROOT
 from tests.e2e.reader import Reader
 from tests.support.free_ports import free_ports
+from tests.support.kernel import skip_without_shaping
 from tests.support.manual_pages import blocks
 from tests.support.polling import wait_until
 from tests.unit.charts.chart_lab import program
@@ -214,6 +215,7 @@ def test_changing_a_scenario(reader: Reader) -> None:
 
 
 def test_alternatives(reader: Reader) -> None:
+    skip_without_shaping()
     reader.type("faultlab run pacelc --alternatives")
     assert len(list(reader.folder.glob("results/**/verdict.json"))) == 4
 
@@ -259,6 +261,7 @@ def test_a_lock(reader: Reader) -> None:
 
 
 def test_witnessing_two_pods(reader: Reader) -> None:
+    skip_without_shaping()
     reader.type("faultlab up")
     ours = {"apiVersion": "faultlab.dev/v1alpha1", "metadata": {"name": "demo"}}
     delay = {
@@ -308,6 +311,7 @@ spec:
 
 
 def test_converting_and_witnessing_experiments(reader: Reader) -> None:
+    skip_without_shaping()
     start_shop(reader)
     slow = chaos_mesh("NetworkChaos", "slow", STOCK | DELAY | {"target": WEB, "duration": "10m"})
     reader.save("experiments/slow.yaml", slow)
@@ -323,6 +327,7 @@ def test_converting_and_witnessing_experiments(reader: Reader) -> None:
 
 
 def test_converting_a_workflow(reader: Reader) -> None:
+    skip_without_shaping()
     start_shop(reader)
     step = {"name": "slow", "templateType": "NetworkChaos", "deadline": "8s"}
     step["networkChaos"] = WEB | DELAY
