@@ -11,12 +11,9 @@ import os
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final, Protocol, TypeVar
 
 from faultlab_embedded.node.static import MIRROR
-
-if TYPE_CHECKING:
-    from faultlab_embedded.node.runtime.launch import Process
 
 ORDINARY_NICENESS: Final = 7
 """About a fifth of the normal weight. More would let the machine's other programs starve the pods."""
@@ -25,6 +22,14 @@ MAX_UNCROWDED_CONTAINERS: Final = 8
 _CRITICAL_CLASSES: Final = ("system-node-critical", "system-cluster-critical")
 _RETRY_S: Final = 0.05
 _MAX_RETRIES: Final = 1200
+
+
+class _Process(Protocol):
+    pid: int
+    exited: asyncio.Future[int]
+
+
+ProcessT = TypeVar("ProcessT", bound=_Process)
 
 
 def niceness_of(pod: Mapping[str, Any]) -> int:
@@ -39,13 +44,13 @@ class Priorities:
     def __init__(self) -> None:
         self._ordinary = 0
         """The ordinary containers that are starting or running."""
-        self._at_full_weight: dict[int, Process] = {}
+        self._at_full_weight: dict[int, _Process] = {}
 
     def niceness(self, pod: Mapping[str, Any]) -> int:
         """Returns the niceness for a new process of the pod."""
         return niceness_of(pod) if self._is_crowded else 0
 
-    async def start(self, pod: Mapping[str, Any], launch: Callable[[int], Awaitable[Process]]) -> Process:
+    async def start(self, pod: Mapping[str, Any], launch: Callable[[int], Awaitable[ProcessT]]) -> ProcessT:
         """Starts a container of the pod by calling `launch` with its niceness.
 
         Once the node is crowded, the earlier containers are made as nice. That cannot be undone without root.
@@ -70,7 +75,7 @@ class Priorities:
     def _is_crowded(self) -> bool:
         return self._ordinary > MAX_UNCROWDED_CONTAINERS
 
-    def _forget(self, process: Process) -> None:
+    def _forget(self, process: _Process) -> None:
         self._ordinary -= 1
         self._at_full_weight.pop(process.pid, None)
 
