@@ -44,28 +44,6 @@ _USUAL: Final = {
 }
 """Bounds that a healthy service keeps. The library's are mostly there to show a weakness."""
 
-_MEASURED: Final = {
-    "throughput": "the number of requests served per second in the period",
-    "latencyMs": "the median latency in the period, in milliseconds,",
-    "errorRate": "the share of the period's requests that failed or got no answer",
-    "p99": "the 99th percentile of the latency in the period",
-    "availability": "the share of requests that succeeded, averaged over the period's seconds,",
-    RECOVERED: "the time from a heal until errors, latency and throughput stay normal",
-    READY_ENDPOINTS: "the lowest number of ready endpoints of the load's Service",
-    RESTARTS: "the number of container restarts that no fault caused directly",
-    AMPLIFICATION.name: "the number of calls per request, divided by that of the period `relativeTo`,",
-    "failover": "the time from the old leader's last successful write to a new leader's first",
-    "unavailability": "the longest time without a successful write that overlaps a fault",
-    "followerLag": "the number of log entries that the slowest follower lacks at the end of the period",
-    "voters": "the number of voting members at the end of the period",
-    "bytesPerWrite": "the number of bytes that members sent each other per log entry",
-    "cpuMsPerWrite": "the members' CPU time per log entry, in milliseconds,",
-    "lossesHeardLate": "the number of lost locks that a holder noticed only after others got them",
-    "balanced": "the busiest node's load in the last seconds, divided by the mean,",
-    "refused": "the share of operations that were refused in the last seconds",
-    "keysMoved": "the share of keys that moved to another node",
-}
-"""The quantity that each check with a bound compares with that bound."""
 _COMPARISONS: Final = {
     "atMost": ("is at most `atMost`", "it exceeds `atMost`"),
     "atLeast": ("is at least `atLeast`", "it is below `atLeast`"),
@@ -132,9 +110,10 @@ class Explained:
     def outcomes(self) -> tuple[str, str]:
         """When the check passes and when it fails, more exactly than the short clauses of a verdict."""
         check = self.check
-        if check.name in _MEASURED:
+        if check.measures and self.needs:
             holds, fails = _COMPARISONS[self.needs[-1]]
-            return f"{_MEASURED[check.name]} {holds}", fails
+            comma = "," if "," in check.measures else ""  # It closes an insertion, such as the unit.
+            return f"{check.measures}{comma} {holds}", fails
         if level := CHECKED_LEVELS.get(check.name):
             anomalies = _FORBIDDEN_CYCLES[level.rule] + _FURTHER_EDGES[level.order]
             return "the history has no anomaly that this level forbids", f"the history has {anomalies}"

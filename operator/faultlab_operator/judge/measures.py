@@ -143,6 +143,7 @@ _DECLARED: Final[Sequence[Check[Timed]]] = (
         question="Was the takeover fast enough?",
         details="The bound is a duration: from the old leader's last successful write to a new leader's "
         "first. With several faults, the longest counts.",
+        measures="the time from the old leader's last successful write to a new leader's first",
         held="the takeover was fast",
         violated="the takeover was too slow",
         by=Timed(_failover, "the failover stopped writes for"),
@@ -151,6 +152,7 @@ _DECLARED: Final[Sequence[Check[Timed]]] = (
         name="unavailability",
         question="Was the longest outage short enough?",
         details="The bound is a duration: the longest time without a successful write that overlaps a fault.",
+        measures="the longest time without a successful write that overlaps a fault",
         held="the outage was short",
         violated="the outage was too long",
         by=Timed(_unavailability, "the longest outage lasted"),

@@ -125,6 +125,8 @@ class Check(Generic[ByT]):
     """As in `{anomaly: NAME}`, by which a scenario expects a violation."""
     details: str = ""
     """Sentences for the reference, where the question leaves something open, such as the unit of a bound."""
+    measures: str = ""
+    """For a check with a bound, the quantity that is compared with it: `the number of voting members`."""
 
     def __post_init__(self) -> None:
         if missing := [word for word in ("name", "question", "held", "violated") if not getattr(self, word)]:

@@ -101,6 +101,7 @@ CHECKS: Final = (
         name="lossesHeardLate",
         question="Did every client that lost a lock learn of it before somebody else got the lock?",
         details="The bound is the number of losses that were noticed too late.",
+        measures="the number of lost locks that a holder noticed only after others got them",
         held="clients that lost a lock found out in time",
         violated="clients that lost a lock found out too late",
         by=Measure(losses_noticed_late, of_load=False),
