@@ -341,9 +341,8 @@ def test_a_local_engine_has_the_inotify_limits_of_this_machine(
     cat = bench.bin / "cat"
     real_cat = cat.readlink()
     cat.unlink()
-    cat.write_text(
-        f'#!/bin/bash\ncase $1 in /proc/*) echo {instances}; echo 60000 ;; *) {real_cat} "$@" ;; esac'
-    )
+    limits = f"echo {instances}; echo 60000"
+    cat.write_text(f'#!/bin/bash\ncase $1 in /proc/*) {limits} ;; *) {real_cat} "$@" ;; esac')
     cat.chmod(0o755)
     code, output = bench.run("up", DOCKER_KERNEL=os.uname().release)
     assert (code, bench.calls("docker run")) == (int(refused), [])
