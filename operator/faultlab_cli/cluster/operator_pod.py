@@ -1,4 +1,4 @@
-"""Calls the operator through the API server's pod proxy, which every cluster has.
+"""Calls the operator through the API server; `operator_route` chooses between its proxy and a port-forward.
 
 Its pod is found by label and must be Running, Ready and not terminating. It may be replaced at any time (a
 rollout, an eviction, a kill): after every failure it is looked up again.
@@ -13,16 +13,15 @@ from typing import TypeVar
 
 import httpx
 
-from faultlab_cli.cluster.kube import ApiError, Document, Kube, Unreachable, pod_proxy
+from faultlab_cli.cluster.kube import ApiError, Document, Kube, Unreachable
+from faultlab_cli.cluster.operator_route import PORT as PORT
+from faultlab_cli.cluster.operator_route import PROGRAM as PROGRAM
+from faultlab_cli.cluster.operator_route import OperatorRoute
 from faultlab_cli.cluster.refusals import INSTALL
 from faultlab_cli.errors import CliError
 from faultlab_cli.options import DEFAULT_LAB_NAMESPACE
 
 T = TypeVar("T")
-PORT = 8080
-PROGRAM = {"Sec-Faultlab": "cli"}
-"""Marks a request as not from a browser, so the operator skips checking the host name, which through
-pods/proxy is the API server's. No page can make a browser send such a header."""
 NAME = "faultlab-operator"
 SELECTOR = f"app.kubernetes.io/name={NAME}"
 REQUEST_TIMEOUT_S = 5.0
@@ -100,11 +99,18 @@ class OperatorPod:
         self._kube = kube
         self.lab_namespace = lab_namespace
         self._pod: str | None = None
+        self._route: OperatorRoute | None = None
 
     @property
     def options(self) -> str:
         """See `Kube.options`."""
         return self._kube.options
+
+    def close(self) -> None:
+        """Ends the port-forward, if there is one. Otherwise it ends with the process."""
+        if self._route is not None:
+            self._route.close()
+            self._route = None
 
     def check_not_ended(self) -> None:
         """Raises CliError where it is gone with its whole cluster, and waiting for it is in vain."""
@@ -114,25 +120,26 @@ class OperatorPod:
     def get(self, path: str, timeout_s: float = REQUEST_TIMEOUT_S) -> httpx.Response:
         """The answer from the operator's own port; raises OperatorAway, or ApiError for what the operator
         itself refuses (404: there is no such thing) and for missing permissions."""
-        target = self._target(path)
-        try:
-            return self._kube.request("GET", target, headers=PROGRAM, timeout=timeout_s)
-        except (ApiError, Unreachable) as error:
-            self._judge(error)
-            raise
+        route = self._find_route()
+        with self._translate_errors(route):
+            response = route.client.request("GET", route.path(path), headers=PROGRAM, timeout=timeout_s)
+            route.problem = ""
+            return response
 
     @contextmanager
     def stream(
         self, path: str, *, headers: dict[str, str], timeout: httpx.Timeout
     ) -> Iterator[httpx.Response]:
         """A long answer, as `Kube.stream` gives it; raises as `get` does, also while it is read."""
-        target = self._target(path)
-        try:
-            with self._kube.stream(target, headers={**PROGRAM, **headers}, timeout=timeout) as response:
-                yield response
-        except (ApiError, Unreachable) as error:
-            self._judge(error)
-            raise
+        route = self._find_route()
+        with (
+            self._translate_errors(route),
+            route.client.stream(
+                route.path(path), headers={**PROGRAM, **headers}, timeout=timeout
+            ) as response,
+        ):
+            route.problem = ""
+            yield response
 
     def await_ready(self, notify: Callable[[str], None]) -> tuple[str, ...]:
         """Waits until there is one, reporting progress; returns the namespaces that it serves (none: all).
@@ -163,9 +170,7 @@ class OperatorPod:
         while True:
             before = part.size()
             try:
-                with self._kube.stream(
-                    self._target(path), headers={**PROGRAM, **part.headers()}, timeout=FETCH_TIMEOUT
-                ) as response:
+                with self.stream(path, headers=part.headers(), timeout=FETCH_TIMEOUT) as response:
                     part.take(response)
                 part.file.rename(target)
                 return
@@ -181,22 +186,30 @@ class OperatorPod:
             self._pod = None
             time.sleep(PAUSE_S)
 
-    def _target(self, path: str) -> str:
+    def _find_route(self) -> OperatorRoute:
+        """Keeps a working route as long as its pod, so only one request waits for a blocked proxy."""
         if self._pod is None:
             observation = self._observe()
             if observation.ready is None:
                 raise OperatorAway(observation.state)
             self._pod = observation.ready
-        return pod_proxy(self.lab_namespace, self._pod, PORT, path)
+        if self._route is None or self._route.pod != self._pod or self._route.problem:
+            self.close()
+            self._route = OperatorRoute(self._kube, self.lab_namespace, self._pod)
+        return self._route
 
-    def _judge(self, error: ApiError | Unreachable) -> None:
+    @contextmanager
+    def _translate_errors(self, route: OperatorRoute) -> Iterator[None]:
         """Forgets the pod where it may be another one by now, and raises OperatorAway for that."""
-        if isinstance(error, ApiError):
-            if not _is_passing(error):
-                return
+        try:
+            yield
+        except (ApiError, Unreachable) as error:
+            if isinstance(error, ApiError) and not _is_passing(error):
+                raise
             self._pod = None
-            raise OperatorAway(f"the operator does not answer: {error}") from error
-        self._pod = None
+            if isinstance(error, Unreachable) and not (route.is_forwarded or route.problem):
+                raise  # The API server itself may be down.
+            raise OperatorAway(f"the operator does not answer: {route.describe_failure(error)}") from error
 
     def _observe(self) -> _Observation:
         pods = self._pods(f"/api/v1/namespaces/{self.lab_namespace}/pods")

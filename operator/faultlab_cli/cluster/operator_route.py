@@ -1,0 +1,95 @@
+"""Chooses how to reach the operator's port: through the API server's pod proxy, or through a port-forward.
+
+The proxy connects from the control plane to the pod, which firewalls on EKS and private GKE clusters often
+forbid. A port-forward goes through the kubelet instead, and needs another right.
+"""
+
+import atexit
+from contextlib import ExitStack
+from typing import Final
+
+import httpx
+
+from faultlab_cli.cluster.kube import ApiError, Kube, Unreachable, pod_proxy
+from faultlab_cli.errors import CliError
+
+PORT: Final = 8080
+PROGRAM: Final = {"Sec-Faultlab": "cli"}
+"""Marks a request as not from a browser, so the operator skips checking the host name, which through
+pods/proxy is the API server's. No page can make a browser send such a header."""
+PROXY_TIMEOUT_S: Final = 2.0
+"""A firewall drops packets silently, and the API server would wait 30 s or longer."""
+FORWARD_TIMEOUT_S: Final = 10.0
+_HEALTH_PATH: Final = "/healthz"
+
+
+class OperatorRoute:
+    """The route to one operator pod, chosen when it is created. Send requests to `client`, at `path(...)`."""
+
+    def __init__(self, kube: Kube, namespace: str, pod: str) -> None:
+        self.pod = pod
+        self.client = kube
+        self.problem = ""
+        """Says what to do if neither the proxy nor a port-forward has reached the pod; otherwise empty."""
+        self._kube = kube
+        self._namespace = namespace
+        self._resources = ExitStack()
+        self._forward_error = ""
+        # Without a kubeconfig, there are no credentials for a port-forward.
+        if kube.chosen is not None and not self._answers(PROXY_TIMEOUT_S):
+            self._try_port_forward()
+
+    @property
+    def is_forwarded(self) -> bool:
+        return self.client is not self._kube
+
+    def path(self, path: str) -> str:
+        return path if self.is_forwarded else pod_proxy(self._namespace, self.pod, PORT, path)
+
+    def describe_failure(self, error: CliError) -> str:
+        """Explains a failed request. `error` would call a port-forward's local port an API server."""
+        if self.is_forwarded and isinstance(error, Unreachable):
+            return f"the port-forward to pod {self.pod} failed: {self._forward_error or 'no answer'}"
+        return self.problem or str(error)
+
+    def close(self) -> None:
+        """Ends the port-forward, if there is one."""
+        atexit.unregister(self.close)
+        self._resources.close()
+
+    def _answers(self, timeout_s: float) -> bool:
+        """A refusal counts as an answer: the next request gets it too, and reports it."""
+        try:
+            self.client.request("GET", self.path(_HEALTH_PATH), headers=PROGRAM, timeout=timeout_s)
+        except Unreachable:
+            return False
+        except ApiError as error:
+            return error.http_status < httpx.codes.INTERNAL_SERVER_ERROR
+        return True
+
+    def _try_port_forward(self) -> None:
+        """If that fails too, requests go to the proxy, since the operator may only have been slow."""
+        # These import aiohttp, which is slow.
+        from faultlab_cli.cluster.remote import Forwarder, api_server
+        from faultlab_kube.remote.client import PodName
+
+        atexit.register(self.close)
+        forwarder = self._resources.enter_context(Forwarder(api_server(self._kube)))
+        pod = PodName(self._namespace, self.pod)
+        port = self._resources.enter_context(forwarder.port(pod, PORT, failed=self._note_forward_error))
+        client = httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False)
+        self._resources.callback(client.close)
+        self.client = Kube(client, self._kube.namespace, self._kube.origin)
+        if self._answers(FORWARD_TIMEOUT_S):
+            return
+        self.close()
+        self.client = self._kube
+        self.problem = (
+            f"pod {self.pod} is Ready, but neither the API server's proxy nor a port-forward reaches it "
+            f"(port-forward: {self._forward_error or 'no answer'}). If a firewall, a security group or a "
+            f"NetworkPolicy is in the way, let the control plane reach TCP port {PORT} of that pod. A "
+            f"port-forward needs the rights to get and create pods/portforward in namespace {self._namespace}"
+        )
+
+    def _note_forward_error(self, reason: str) -> None:
+        self._forward_error = reason
