@@ -259,6 +259,8 @@ class SeenConnections(_Message, frozen=True):
 class Opened(_Message, frozen=True):
     outcome: ProbeOutcome
     took_ms: float
+    is_local: bool = False
+    """The connection ends in the pod that opened it, as when a service mesh redirects it to a proxy."""
 
 
 class Outcomes(_Message, frozen=True):

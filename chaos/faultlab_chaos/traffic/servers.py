@@ -4,9 +4,11 @@ import asyncio
 import os
 import re
 import socket
+import struct
 from contextlib import suppress
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 from faultlab_chaos.tracing.processes import tree_of
 
@@ -27,6 +29,28 @@ def listeners(process: int) -> dict[int, int | None]:
         if row[3] == _TCP_LISTEN:
             found[int(row[9])] = int(row[1].rpartition(":")[2], 16)
     return found | {int(row[6]): None for row in _rows(process, "unix") if row[3] == _UNIX_LISTEN}
+
+
+def has_local_peer(client: socket.socket) -> bool:
+    """Whether the other end of a TCP connection is in the calling thread's network namespace.
+
+    After a redirect, the client still sees the dialled address, so this looks for the server's socket.
+    """
+    host, port = client.getsockname()[:2]
+    for row in (*_rows("thread-self", "tcp"), *_rows("thread-self", "tcp6")):
+        remote_host, _, remote_port = row[2].partition(":")
+        if int(remote_port, 16) == port and _parse_address(remote_host) == ip_address(host):
+            return True
+    return False
+
+
+def _parse_address(text: str) -> IPv4Address | IPv6Address:
+    """/proc prints an address as 32-bit words in the machine's byte order."""
+    words = (struct.pack("=I", int(text[start : start + 8], 16)) for start in range(0, len(text), 8))
+    address = ip_address(b"".join(words))
+    if isinstance(address, IPv6Address) and address.ipv4_mapped:
+        return address.ipv4_mapped
+    return address
 
 
 def sockets_of(process: int) -> set[int]:
@@ -79,7 +103,7 @@ async def _received(client: socket.socket, wait_s: float) -> bytes | None:
         return b""
 
 
-def _rows(process: int, table: str) -> list[list[str]]:
+def _rows(process: int | Literal["thread-self"], table: str) -> list[list[str]]:
     try:
         lines = Path(f"/proc/{process}/net/{table}").read_text(errors="replace").split("\n")
     except OSError:

@@ -161,7 +161,11 @@ class Traffic:
                 outcome = "timeout"
             except OSError:
                 outcome = "unreachable"
-            return traffic.Opened(outcome, (loop.time() - began) * 1000)
+            took_ms = (loop.time() - began) * 1000
+            if outcome != "ok":
+                return traffic.Opened(outcome, took_ms)
+            is_local = await self._inside(request.source, partial(servers.has_local_peer, client))
+            return traffic.Opened(outcome, took_ms, is_local)
 
     async def ask(self, request: traffic.Ask) -> traffic.Answered:
         loop = asyncio.get_running_loop()

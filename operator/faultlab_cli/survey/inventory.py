@@ -29,6 +29,7 @@ _HELPFUL: Final = {
     "DaemonSet": "/apis/apps/v1/{}/daemonsets",
     "ConfigMap": "/api/v1/{}/configmaps",
     "PodDisruptionBudget": "/apis/policy/v1/{}/poddisruptionbudgets",
+    "NetworkPolicy": "/apis/networking.k8s.io/v1/{}/networkpolicies",
     "Ingress": "/apis/networking.k8s.io/v1/{}/ingresses",
     "HTTPRoute": "/apis/gateway.networking.k8s.io/v1/{}/httproutes",
     "GRPCRoute": "/apis/gateway.networking.k8s.io/v1/{}/grpcroutes",
@@ -57,6 +58,7 @@ class Inventory:
     """A sentence for each workload of those."""
     checks_authors: bool | None = None
     """Whether the cluster checks that a PodFault's author could remove the pods by hand; None if unknown."""
+    network_policies: tuple[Object, ...] = ()
 
     @property
     def allows_faults(self) -> bool:
@@ -155,6 +157,7 @@ def inventory_of(namespace: Object, objects: Sequence[Object], forbidden: Sequen
         },
         off_limits=tuple(off_limits),
         left_out=tuple(left_out),
+        network_policies=tuple(of_kind("NetworkPolicy")),
     )
 
 

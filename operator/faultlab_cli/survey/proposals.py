@@ -15,9 +15,11 @@ from faultlab_cli.survey.inventory import Inventory
 from faultlab_cli.survey.replicas import name_of, stores_in
 from faultlab_cli.survey.selectors import service_selector
 from faultlab_cli.survey.service_experiments import Experiments
+from faultlab_cli.survey.settings import labels_of
 from faultlab_cli.survey.store_experiments import store_scenario, why_untestable
-from faultlab_cli.survey.workloads import Workload
+from faultlab_cli.survey.workloads import Workload, covers
 from faultlab_operator.common.formatting import names
+from faultlab_operator.common.workloads import few
 from faultlab_operator.systems.existing.resource import MOST_MEMBERS
 
 _LOGIN: Final = re.compile(r"([^=]+)=([a-z0-9](?:[-a-z0-9.]{0,251}[a-z0-9])?)")
@@ -61,11 +63,28 @@ def plan_for(inventory: Inventory, service: str | None = None, logins: Sequence[
         )
     number_duplicates(plan.scenarios)
     plan.needs[:0] = _consents(plan, inventory)
+    if policies := _policies_on(plan.members, inventory):
+        plan.needs.append(
+            f"NetworkPolicies select these pods ({names(few(policies))}). Make sure that they admit the "
+            "load's pod, and UDP ports 32768-60999 in both directions among these pods and the load. "
+            "Otherwise partitions and network faults are refused, because their probes cannot pass."
+        )
     if unready := [each.name for each in plan.members if each.ready < each.replicas]:
         plan.needs.append(
             f"A scenario begins when all pods are ready; those of {names(unready)} are not yet."
         )
     return plan
+
+
+def _policies_on(workloads: Sequence[Workload], inventory: Inventory) -> list[str]:
+    """Returns the names of the NetworkPolicies that select a pod of these workloads."""
+    pods = [pod for workload in workloads for pod in workload.pods]
+    policies = []
+    for policy in inventory.network_policies:
+        selector = (policy.get("spec") or {}).get("podSelector") or {}
+        if any(covers(selector, labels_of(pod)) for pod in pods):
+            policies.append(policy["metadata"]["name"])
+    return sorted(policies)
 
 
 def _secrets(inventory: Inventory, logins: Sequence[str]) -> dict[str, str]:

@@ -15,6 +15,7 @@ from faultlab_cli.survey.inventory import Inventory
 from faultlab_cli.survey.replicas import name_of, stores_in
 from faultlab_cli.survey.selectors import target_of
 from faultlab_cli.survey.workloads import Workload
+from faultlab_operator.common.containers import MESH_SIDECARS
 from faultlab_operator.common.formatting import names
 from faultlab_operator.faults.roles import MOST
 from faultlab_operator.systems.existing.resource import MOST_MEMBERS
@@ -233,7 +234,7 @@ class Experiments:
 
     def _why_no_http_fault(self, workload: Workload) -> str:
         """Empty if it has only one port for its callers, and that speaks HTTP or gRPC without TLS."""
-        if vocabulary.MESH_SIDECARS.intersection(workload.containers):
+        if MESH_SIDECARS.intersection(workload.containers):
             return "it has a mesh's sidecar, which may encrypt them"
         ports = self._ports(workload)
         if len(ports) > 1:

@@ -34,9 +34,6 @@ CACHE: Final = _words("caches?|memcached")
 STATE: Final = _words("sessions?|carts?|baskets?|queues?|jobs?|locks?|broker|db|store|state")
 """What a Redis is called that has the only copy of its data."""
 
-MESH_SIDECARS: Final = frozenset({"istio-proxy", "linkerd-proxy", "kuma-sidecar", "consul-dataplane"})
-"""Containers that encrypt what arrives at their pod."""
-
 _POOLER: Final = _words(
     "pgbouncer|pgpool2?|pgcat|odyssey|pooler|proxysql|maxscale|mysql-router|mongos|twemproxy|nutcracker"
 )

@@ -161,7 +161,7 @@ def workload_from(source: Source, around: Surroundings) -> Workload:
         grace_s=pod["spec"].get("terminationGracePeriodSeconds", 30),
         rolls=_rolls(source.spec),
         has_volume=_has_volume(source.spec, pods),
-        has_budget=any(_covers(budget, labels_of(pod)) for budget in around.budgets),
+        has_budget=any(covers(budget["spec"].get("selector"), labels_of(pod)) for budget in around.budgets),
     )
 
 
@@ -235,8 +235,8 @@ def _rolls(spec: Object) -> bool:
     return bool(spec) and not spec.get("paused") and not holds_back
 
 
-def _covers(budget: Object, labels: Mapping[str, str]) -> bool:
-    selector = budget["spec"].get("selector")
+def covers(selector: Object | None, labels: Mapping[str, str]) -> bool:
+    """Whether a selector matches the labels. An empty selector matches all, and a missing one none."""
     if selector is None:
         return False
     try:

@@ -10,6 +10,8 @@ from typing import Any, Final, NamedTuple
 Object = Mapping[str, Any]
 
 DEFAULT_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
+MESH_SIDECARS: Final = frozenset({"istio-proxy", "linkerd-proxy", "kuma-sidecar", "consul-dataplane"})
+"""The containers that service meshes inject. All calls to their pod pass through them."""
 _MONITORING: Final = re.compile(r"(^|[-_])(metrics?|exporter|prom|prometheus|monitoring|telemetry)($|[-_])")
 
 

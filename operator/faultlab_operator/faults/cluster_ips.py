@@ -4,15 +4,19 @@ Faults match the source address of arriving packets. A request keeps its client'
 kube-proxy the reply comes from the Service's. So a pod that is to miss the packets of all pods of a Service
 misses those from the Service's address as well. Where a fault spares some of these pods, nothing tells their
 replies apart, and the proof says so.
+
+A service mesh redirects a pod's connections to a proxy in that pod. A handshake with the proxy says nothing
+about the link, so the proof leaves it out.
 """
 
 import asyncio
-from collections.abc import Awaitable, Iterable, Mapping
+from collections.abc import Awaitable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from faultlab_chaos.contract import traffic
 from faultlab_operator.common.edges import Sources, ends, sources_by_target
 from faultlab_operator.common.formatting import names
+from faultlab_operator.common.workloads import few
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults.contract import AgentClient, Proof, Scope
 from faultlab_operator.faults.errors import AgentError, NotYet
@@ -25,6 +29,8 @@ if TYPE_CHECKING:
 
 _MAX_HANDSHAKES: Final = 16
 _CUT_WAIT_MS: Final = 100
+_PROXY_WAIT_MS: Final = 20
+"""A proxy in the same pod completes a handshake at once."""
 _SLOW_WAIT_MS: Final = 1000
 _TOLERANCE: Final = 0.1
 
@@ -74,11 +80,14 @@ async def prove_with_services(
     routes = [] if delay_ms == 0 else _routes(status, edges, scope.pods)
     wait_ms = _CUT_WAIT_MS if delay_ms is None else _SLOW_WAIT_MS
     handshakes = asyncio.gather(*(_handshake(agents, each, wait_ms) for each in routes))
-    proof, took = await asyncio.gather(between_pods, handshakes)
+    proof, answers = await asyncio.gather(between_pods, handshakes)
     if not proof.holds:
         return proof
     shown: dict[str, float] = {}
-    for route, (outcome, ms) in zip(routes, took, strict=True):
+    for route, answer in zip(routes, answers, strict=True):
+        if answer.is_local:
+            continue
+        outcome, ms = answer.outcome, answer.took_ms
         least_ms = None if delay_ms is None else delay_ms * route.directions * (1 - _TOLERANCE)
         if outcome == "ok" and (least_ms is None or ms < least_ms):
             client, service = route.client.ref.name, route.service.name
@@ -87,12 +96,33 @@ async def prove_with_services(
             shown[route.service.name] = min(ms, shown.get(route.service.name, ms))
     effect = "times out" if delay_ms is None else "takes {:.0f} ms to open"
     clauses = [f"a connection through Service {name} {effect.format(ms)}" for name, ms in shown.items()]
+    if proxies := _format_proxies(routes, answers):
+        clauses.append(proxies)
     if partly := _partly_affected(status, edges):
         clauses.append(
             f"behind kube-proxy, replies through Service {names(partly)} are not affected, because the fault "
             "spares some of its pods"
         )
     return proof._replace(said="; ".join([proof.said, *clauses]))
+
+
+async def describe_proxies(agents: AgentClient, status: FaultStatus, pods: Mapping[str, PodAt]) -> str:
+    """Before the fault, says which handshakes the proof will leave out; empty if no proxy answers any."""
+    routes = _routes(status, _edges(status), pods) if status.services else []
+    answers = await asyncio.gather(*(_handshake(agents, route, _PROXY_WAIT_MS) for route in routes))
+    return _format_proxies(routes, answers)
+
+
+def _format_proxies(routes: Sequence[_Route], answers: Sequence[traffic.Opened]) -> str:
+    proxied = [route for route, answer in zip(routes, answers, strict=True) if answer.is_local]
+    if not proxied:
+        return ""
+    clients = names(few(sorted({route.client.ref.name for route in proxied})))
+    services = names(few(sorted({route.service.name for route in proxied})))
+    return (
+        f"a local proxy, such as a service mesh's, answers the connections from {clients} to Service "
+        f"{services}, so the proof leaves out these handshakes and relies on the probes between pods"
+    )
 
 
 def _edges(status: FaultStatus) -> Sources:
@@ -146,14 +176,11 @@ def _partly_affected(status: FaultStatus, edges: Sources) -> list[str]:
     return [name for name, behind in by_name.items() if any(escapes(behind, client) for client in edges)]
 
 
-async def _handshake(agents: AgentClient, route: _Route, wait_ms: int) -> tuple[traffic.ProbeOutcome, float]:
+async def _handshake(agents: AgentClient, route: _Route, wait_ms: int) -> traffic.Opened:
     """Opens a connection and closes it, as a kubelet's tcpSocket probe does."""
     address = ways(route.client.addresses, route.service.addresses)[0]
     request = traffic.Handshake(route.client.ref, address, route.service.port or 0, wait_ms)
     try:
-        answer = await agents.post(
-            route.client.node, "/v1/traffic/handshake", request, traffic.Opened, wait_ms
-        )
+        return await agents.post(route.client.node, "/v1/traffic/handshake", request, traffic.Opened, wait_ms)
     except AgentError:  # Another fault keeps the client down, or the agent is of an earlier release.
-        return "unreachable", 0.0
-    return answer.outcome, answer.took_ms
+        return traffic.Opened("unreachable", 0.0)

@@ -244,6 +244,8 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     """For a kind that acts in a relay: what a run puts in place before its load. The fault has no targets
     yet, and the last argument is the lease in ms. Raises Refusal and NotYet."""
     variants: tuple[Variant[FaultT], ...] = ()
+    probes_links: bool = False
+    """Its proof sends datagrams between pods, so `preflight` checks that the network delivers them."""
 
     def capabilities_for(self, fault: FaultT) -> list[str]:
         """Returns all capabilities that a node needs for this fault."""

@@ -24,7 +24,7 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.access import NamespaceAccess, needs_check
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.continuity import AGENT_WAIT_S, Continuity
-from faultlab_operator.faults.contract import ApiPass, Proof
+from faultlab_operator.faults.contract import ApiPass, Proof, Scope
 from faultlab_operator.faults.errors import AgentError, NotYet, Refusal
 from faultlab_operator.faults.gaps import Gaps, change_due_in
 from faultlab_operator.faults.impact import (
@@ -36,7 +36,8 @@ from faultlab_operator.faults.impact import (
 )
 from faultlab_operator.faults.leases import Leases, NodeLease, Wanted
 from faultlab_operator.faults.pods import PodAt
-from faultlab_operator.faults.resource import FaultResource
+from faultlab_operator.faults.preflight import check_network, is_network_open, pods_under_faults
+from faultlab_operator.faults.resource import FaultResource, FaultStatus
 from faultlab_operator.faults.rounds import advance, awaits_round
 from faultlab_operator.faults.scope import find_scope, place_pods, with_container_choices
 from faultlab_operator.faults.state import (
@@ -69,6 +70,8 @@ HOLD_S = 0.5
 FOLLOW_S = 0.2
 SCHEDULE_POLL_S = 10.0
 """The longest wait for a round, so that a change of the wall clock is noticed."""
+MAX_PROBE_AHEAD_S = 5.0
+"""How long before a fault is due the network may be checked for it."""
 LOOK_UP_EVERY_S = 2.0
 MEASUREMENTS_PER_S = 3
 """Of all faults together. The agents keep totals, so reading them less often loses nothing."""
@@ -94,6 +97,8 @@ class FaultReconciler:
         self._looked_up_at: dict[str, float] = {}
         self._listed: dict[str, list[Object]] = {}
         """The Services by which a fault that follows a role chooses containers; read once."""
+        self._network_open: dict[str, bool] = {}
+        """What the probes found while each fault waited for its time."""
         self._posting: set[asyncio.Task[None]] = set()
         services.cache.listen(self._on_change)
 
@@ -183,6 +188,7 @@ class FaultReconciler:
         self._measured_at = {fault: at for fault, at in self._measured_at.items() if fault in known}
         self._looked_up_at = {fault: at for fault, at in self._looked_up_at.items() if fault in known}
         self._listed = {fault: found for fault, found in self._listed.items() if fault in known}
+        self._network_open = {fault: found for fault, found in self._network_open.items() if fault in known}
         self._proven = {fault: pods for fault, pods in self._proven.items() if fault in known}
 
     def _any_wanted(self) -> bool:
@@ -203,7 +209,8 @@ class FaultReconciler:
             await write.refuse("Cancelled", "ended before it began")
             return None
         if (wait_s := begins_in(fault, self._services.clock.now())) > 0:
-            return wait_s
+            await self._probe_ahead(fault, wait_s)
+            return max(0.0, begins_in(fault, self._services.clock.now()))
         if fault.spec.paused and not fault.spec.dry_run:
             write.condition("Selected", None, "Paused", "it begins when paused is false")
             await write.save()
@@ -216,14 +223,18 @@ class FaultReconciler:
         async with self._choosing:
             try:
                 status = await choose(self._services, self._agents, fault, self._faults.all())
+                proxy_warning = await self._check_network(fault, status)
             except NotYet as error:
                 return await self._wait_to_choose(fault, write, error)
             except Refusal as error:
                 await write.refuse(error.reason, str(error))
                 return TRY_AGAIN_S
             fault.status = status
-            status.message = None
+            status.message = proxy_warning[:1024] or None
             kind = FAULTS[fault.kind_name]
+            if proxy_warning:
+                write.condition("ProxyDetected", True, "HandshakeSkipped", proxy_warning)
+                await write.save("ProxyDetected", proxy_warning, warning=True)
             if fault.spec.dry_run:
                 would = f"would {kind.describe(fault, 'do')}"
                 write.condition("Selected", True, "DryRun", would)
@@ -239,6 +250,26 @@ class FaultReconciler:
         if kind.api is not None:
             return 0.0  # It cannot be undone, so the next pass acts on the choice as it was stored.
         return await self._inject(fault, write)
+
+    async def _probe_ahead(self, fault: FaultResource, wait_s: float) -> None:
+        """Checks the network while the fault waits for its time, so that the check does not delay it."""
+        is_due = wait_s <= MAX_PROBE_AHEAD_S and fault.id not in self._network_open
+        if FAULTS[fault.kind_name].probes_links and is_due and not needs_check(fault):
+            with contextlib.suppress(NotYet, Refusal):
+                scope = find_scope(fault, self._services.cache)
+                faulted = self._faulted_pods(scope)
+                self._network_open[fault.id] = await is_network_open(self._agents, scope, faulted, wait_s)
+
+    async def _check_network(self, fault: FaultResource, chosen: FaultStatus) -> str:
+        """See `check_network`. Raises Refusal and NotYet."""
+        if not FAULTS[fault.kind_name].probes_links:
+            return ""
+        scope = find_scope(fault, self._services.cache)
+        is_open = self._network_open.pop(fault.id, False)
+        return await check_network(self._agents, chosen, scope, self._faulted_pods(scope), is_open=is_open)
+
+    def _faulted_pods(self, scope: Scope) -> set[str]:
+        return pods_under_faults(self._faults.all(), scope.system.namespace, self._services.clock.now())
 
     async def _wait_to_choose(self, fault: FaultResource, write: Writer, error: NotYet) -> float | None:
         created = fault.status.round_started_at or fault.metadata.creation_timestamp

@@ -263,10 +263,17 @@ def load_children(
             files[FILES_KEY] = msgspec.json.encode(own.all_files()).decode()
         config["data"] |= {key: text for key, text in files.items() if text}
         image = own.image or image
+    metadata = child_metadata(load_pod_name(name), "LoadTest", load.metadata, labels)
+    # The operator is outside any mesh, so a sidecar that demands mutual TLS would lock it out. The load keeps
+    # its sidecar for the calls that it makes.
+    mesh_annotations = {
+        "traffic.sidecar.istio.io/excludeInboundPorts": str(LOCUST_PORT),
+        "config.linkerd.io/skip-inbound-ports": str(LOCUST_PORT),
+    }
     pod = {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": child_metadata(load_pod_name(name), "LoadTest", load.metadata, labels),
+        "metadata": {**metadata, "annotations": mesh_annotations},
         "spec": _pod_spec(load, _login(load, login), tls, image, pulls, token, secrets),
     }
     return [config, pod]

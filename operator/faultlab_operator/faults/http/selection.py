@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from faultlab_chaos.contract.http import Probe
 from faultlab_chaos.contract.wire import AnyInjection, HttpInjection, RelayedPod
-from faultlab_operator.common.containers import port_number
+from faultlab_operator.common.containers import MESH_SIDECARS, port_number
 from faultlab_operator.faults.contract import LEASE_MS, Scope
 from faultlab_operator.faults.errors import NotYet, Refusal
 from faultlab_operator.faults.http.resource import MAX_ADDRESSES, HttpFault, HttpFaultSpec
@@ -29,6 +29,7 @@ def choose(fault: HttpFault, scope: Scope, _others: tuple[HttpFault, ...] = ()) 
     for name in status.targets:
         if name in scope.pods:
             _port_of(spec, scope.pods[name])
+            _check_sidecar(spec, scope.pods[name])
     _check_callers(spec, scope)
 
 
@@ -92,6 +93,26 @@ def _check_callers(spec: HttpFaultSpec, scope: Scope) -> None:
             members_of(Side(members=callers.members), scope.roster, random.Random(0))
     except Refusal as error:
         raise Refusal(error.reason, f"callers must be among the selected members, and {error}") from error
+
+
+def _check_sidecar(spec: HttpFaultSpec, at: PodAt) -> None:
+    """Raises Refusal where the fault would miss the calls that a mesh's sidecar passes on."""
+    sidecars = MESH_SIDECARS.intersection(container["name"] for container in at.containers)
+    if not sidecars:
+        return
+    problem = f"pod {at.ref.name} gets its calls over the loopback from its sidecar {min(sidecars)}"
+    if spec.callers is not None:
+        raise Refusal(
+            "MeshSidecar",
+            f"{problem}, so `callers` would match none: leave it out, or use `match.headers` instead",
+        )
+    probes = (container.get(kind) or {} for container in at.containers for kind in _PROBE_KINDS)
+    if any(probe.get("exec") for probe in probes):
+        raise Refusal(
+            "MeshSidecar",
+            f"{problem}, and the fault spares the loopback because the pod has an exec probe: use an "
+            "httpGet, grpc or tcpSocket probe instead",
+        )
 
 
 def _port_of(spec: HttpFaultSpec, at: PodAt) -> int:

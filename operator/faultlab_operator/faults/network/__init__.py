@@ -43,6 +43,7 @@ FAULT: Final = FaultKind(
     touches=touches,
     injections=injections,
     prove=prove,
+    probes_links=True,
     measure=measure,
     measure_every_s=3.0,
     obstacles=frozenset({"NoClients", "NameNotFound", "ClusterUnknown"}),

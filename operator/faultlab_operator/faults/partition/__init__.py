@@ -30,6 +30,7 @@ FAULT: Final = FaultKind(
     touches=ends_of,
     injections=injections,
     prove=prove,
+    probes_links=True,
     obstacles=OBSTACLES,
     nemesis=(
         NemesisFault("partition", lambda members, _: _minority(members)),

@@ -57,9 +57,9 @@ class Round:
         """Describes the discrepancies for a condition's message."""
         problems = []
         if self.leaking:
-            problems.append(f"not cut: {_shown(self.leaking)}")
+            problems.append(f"not cut: {format_ways(self.leaking)}")
         if self.silent:
-            problems.append(f"should be open and is not: {_shown(self.silent)}")
+            problems.append(f"should be open and is not: {format_ways(self.silent)}")
         return "; ".join(problems)
 
 
@@ -112,7 +112,11 @@ def _other_edges(scope: Scope, cut: Sources) -> Sources:
 
 
 async def probe(
-    agents: "Agents", pods: Mapping[str, PodAt], cut: Collection[Edge], left: Collection[Edge]
+    agents: "Agents",
+    pods: Mapping[str, PodAt],
+    cut: Collection[Edge],
+    left: Collection[Edge],
+    wait_ms: int = WAIT_MS,
 ) -> Round:
     """One round over these edges at once. Raises AgentError when a node's agent cannot take part."""
     closed, left_open = _ways(cut, pods), _ways(left, pods)
@@ -127,7 +131,7 @@ async def probe(
     except AgentError:
         await _close(agents, pods, sockets)
         raise
-    received = await _collect(agents, pods, sockets, nonces, open_nonces)
+    received = await _collect(agents, pods, sockets, nonces, open_nonces, wait_ms)
     return Round(
         leaking=tuple(sorted(nonces[nonce] for nonce in received if nonces[nonce] in closed)),
         silent=tuple(sorted(nonces[nonce] for nonce in open_nonces if nonce not in received)),
@@ -201,6 +205,7 @@ async def _collect(
     sockets: Mapping[str, ProbeSocket],
     nonces: Mapping[str, Way],
     expected: Collection[str],
+    wait_ms: int,
 ) -> set[str]:
     by_node: dict[str, list[str]] = {}
     for name in sockets:
@@ -211,7 +216,7 @@ async def _collect(
                 node,
                 CollectProbes(
                     socket_ids=tuple(sockets[name].socket_id for name in names),
-                    wait_ms=WAIT_MS,
+                    wait_ms=wait_ms,
                     expected=tuple(
                         nonce for nonce in expected if pods[nonces[nonce].edge.target].node == node
                     ),
@@ -224,7 +229,8 @@ async def _collect(
     return arrived & set(nonces)
 
 
-def _shown(some: Collection[Way]) -> str:
+def format_ways(some: Collection[Way]) -> str:
+    """Lists the first four paths, and counts the rest."""
     shown = [f"{edge.source} to {edge.target} over {family(address)}" for edge, address in list(some)[:4]]
     more = len(some) - len(shown)
     return ", ".join(shown) + (f" and {more} more" if more > 0 else "")

@@ -330,6 +330,15 @@ def test_it_asks_for_the_consent_to_replace_pods_where_that_is_needed(
     assert next((each.split()[0] for each in needs if "pod-faults=enabled" in each), None) == step
 
 
+@pytest.mark.parametrize(
+    ("selector", "warns"),
+    [({}, True), ({"matchLabels": {"app": "web"}}, True), ({"matchLabels": {"app": "other"}}, False)],
+)
+def test_it_warns_of_network_policies_on_the_members(selector: Object, warns: bool) -> None:
+    policy = {"kind": "NetworkPolicy", "metadata": {"name": "only-tcp"}, "spec": {"podSelector": selector}}
+    assert ("NetworkPolicies select these pods (only-tcp)" in said(*app("web"), policy)) == warns
+
+
 def test_kinds_that_are_missing_or_forbidden_do_not_stop_the_survey() -> None:
     statuses = {"httproutes": 404, "clusters": 404, "nodes": 403, "faultlab-pod-faults": 403}
     items = dict(zip(("deployments", "services"), app("web"), strict=True))

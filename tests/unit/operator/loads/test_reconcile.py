@@ -116,6 +116,14 @@ async def test_a_load_waits_for_its_system_and_says_which(lab: Lab) -> None:
     await until(lambda: lab.get("Pod", "demo-load"))
 
 
+async def test_a_meshs_sidecar_leaves_the_loads_own_port_to_the_operator(lab: Lab) -> None:
+    await started(lab)
+    pod: Any = lab.get("Pod", "demo-load")
+    (port,) = pod["spec"]["containers"][0]["ports"]
+    excluded = pod["metadata"]["annotations"]["traffic.sidecar.istio.io/excludeInboundPorts"]
+    assert excluded == str(port["containerPort"])
+
+
 async def test_a_load_offers_its_operations_to_all_members(lab: Lab) -> None:
     await started(lab)
     found = lab.get("ConfigMap", "demo-load-config")
