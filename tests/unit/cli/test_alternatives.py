@@ -20,6 +20,7 @@ from faultlab_cli.library import SCENARIOS
 from faultlab_cli.main import app
 from faultlab_cli.runs.outcome import Outcome
 from faultlab_cli.simulated.admission import Admission
+from faultlab_cli.simulated.run import simulate_scenario
 from faultlab_operator.judge.lesson.remedies import remedies
 from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.scenario.dry_run import unsupported_expectations
@@ -205,10 +206,16 @@ def test_what_cannot_be_compared_is_refused_before_any_run(
 
 
 @pytest.mark.slow
-def test_all_run_into_folders_of_their_own_and_false_advice_fails() -> None:
+def test_all_run_into_folders_of_their_own_and_false_advice_fails(monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse_four_users(scenario: dict[str, Any], **options: Any) -> Outcome:
+        if scenario["spec"]["load"]["users"] == 4:
+            raise CliError("RaftCluster demo is refused")
+        return simulate_scenario(scenario, **options)
+
+    monkeypatch.setattr("faultlab_cli.simulated.run.simulate_scenario", refuse_four_users)
     false = {"title": "Hope/luck", "set": ["load.users=5"], "prevents": ["staleRead"]}
-    invalid = {"title": "Four", "set": ["replicas=4"], "prevents": ["staleRead"]}
-    file = written("a.yaml", alternatives=[*STALE["spec"]["alternatives"], invalid, false])
+    refused = {"title": "Four", "set": ["load.users=4"], "prevents": ["staleRead"]}
+    file = written("a.yaml", alternatives=[*STALE["spec"]["alternatives"], refused, false])
 
     result = simulate(str(file), "--alternatives", "--out", "out", "-o", "json")
 
