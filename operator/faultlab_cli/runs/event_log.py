@@ -14,7 +14,7 @@ from rich.table import Table
 from rich.text import Text
 
 from faultlab.contract.facts import facts_of
-from faultlab.contract.facts.run import FaultEffect, LoadAdjustment
+from faultlab.contract.facts.common import FaultEffect, LoadAdjustment
 from faultlab.contract.run import RunEvent
 from faultlab.contract.wording import weighed
 from faultlab_cli.runs.live import ALARM_STYLE, EVENT_STYLES

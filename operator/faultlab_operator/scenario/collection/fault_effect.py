@@ -1,6 +1,6 @@
 """Derives the facts of a fault's events from its record."""
 
-from faultlab.contract.facts.run import FaultEffect
+from faultlab.contract.facts.common import FaultEffect
 from faultlab.contract.run import FaultRecord
 from faultlab_operator.common.reachability import Reachability
 

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from datetime import timedelta
 from typing import Final
 
-from faultlab.contract.facts.run import LoadAdjustment
+from faultlab.contract.facts.common import LoadAdjustment
 from faultlab.contract.locustfile.settings import describe_set_aside
 from faultlab.contract.member import Weight
 from faultlab.contract.replacement import Replacement

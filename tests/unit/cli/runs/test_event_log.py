@@ -8,7 +8,7 @@ from typing import Any, get_args
 import pytest
 from rich.console import Console
 
-from faultlab.contract.facts.run import LoadAdjustment
+from faultlab.contract.facts.common import LoadAdjustment
 from faultlab.contract.member import Weight
 from faultlab.contract.run import CutEdge, FaultRecord, RunEvent
 from faultlab_cli.runs.event_log import HOLD_S, EventLog

@@ -1,4 +1,4 @@
-"""The facts of events that several systems emit."""
+"""The facts of events that several systems emit, and of those about a run's faults and its load."""
 
 from typing import Any
 
@@ -42,3 +42,25 @@ class ChosenValue(Facts, frozen=True):
 
     EVENTS = ("ValueChosen",)
     value: str
+
+
+class FaultEffect(Facts, frozen=True):
+    """What a fault does. All fields are empty if only the event's message can describe it."""
+
+    EVENTS = ("Injected", "Healed")
+    cut_off: tuple[str, ...] = ()
+    """The smaller side of a partition that has exactly two sides."""
+    others: tuple[str, ...] = ()
+    """The larger side."""
+    killed: tuple[str, ...] = ()
+
+
+class LoadAdjustment(Facts, frozen=True):
+    """The fields of a `LoadChange` that say how a busy machine affected the load."""
+
+    EVENTS = ("LoadChanged",)
+    what: str
+    by: str
+    old_rate: float | None = None
+    new_rate: float | None = None
+    lasted_ns: int = 0
