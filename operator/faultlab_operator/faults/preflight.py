@@ -17,8 +17,8 @@ from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.agents import Agents
 from faultlab_operator.faults.cluster_ips import describe_proxies
 from faultlab_operator.faults.contract import Scope
+from faultlab_operator.faults.datagram_probes import Way, format_ways, probe
 from faultlab_operator.faults.errors import AgentError, Refusal
-from faultlab_operator.faults.partition.proof import Way, format_ways, probe
 from faultlab_operator.faults.pods import PodAt
 from faultlab_operator.faults.resource import FaultResource, FaultStatus
 from faultlab_operator.faults.state import is_healing, is_wanted
@@ -62,7 +62,7 @@ async def check_network(
     if not affected.intersection(pods):
         return ""
     edges = [] if is_open else _sample_edges(pods, scope, affected)
-    if not status.severed:  # A partition's proof probes all edges, a NetworkFault's only those of its pods.
+    if not status.severed:  # A partition's proof probes all edges, other proofs only those of their pods.
         edges = [edge for edge in edges if affected.intersection(edge)]
     dropped, warning = await asyncio.gather(
         _find_dropped(agents, pods, edges), _find_proxies(agents, status, pods)

@@ -1,0 +1,174 @@
+"""Sends one round of one-way datagrams between pods, and reports which arrived."""
+
+import asyncio
+import secrets
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, NamedTuple
+
+from faultlab_chaos.contract.grudges import Edge
+from faultlab_chaos.contract.wire import CollectProbes, PodRef, ProbeDatagram, ProbeSocket
+from faultlab_operator.faults.errors import AgentError
+from faultlab_operator.faults.pods import PodAt, family, ways
+
+if TYPE_CHECKING:
+    from faultlab_operator.faults.agents import Agents
+
+WAIT_MS = 300
+"""The timeout for datagrams that should arrive; on one machine they take under a millisecond."""
+
+
+class Way(NamedTuple):
+    """An edge in one address family."""
+
+    edge: Edge
+    address: str
+    """The target's."""
+
+
+@dataclass(frozen=True)
+class Round:
+    """One round of probes."""
+
+    leaking: tuple[Way, ...]
+    """The paths that should be cut but delivered a datagram."""
+    silent: tuple[Way, ...]
+    """The paths that should be open but lost their datagram."""
+
+    @property
+    def holds(self) -> bool:
+        return not self.leaking and not self.silent
+
+    def describe(self) -> str:
+        """Describes the discrepancies for a condition's message."""
+        problems = []
+        if self.leaking:
+            problems.append(f"not cut: {format_ways(self.leaking)}")
+        if self.silent:
+            problems.append(f"should be open and is not: {format_ways(self.silent)}")
+        return "; ".join(problems)
+
+
+async def probe(
+    agents: "Agents",
+    pods: Mapping[str, PodAt],
+    cut: Collection[Edge],
+    left: Collection[Edge],
+    wait_ms: int = WAIT_MS,
+) -> Round:
+    """One round over these edges at once. Raises AgentError when a node's agent cannot take part."""
+    closed, left_open = _ways(cut, pods), _ways(left, pods)
+    sockets = await _open(agents, pods, {*closed, *left_open})
+    nonces = {secrets.token_hex(8): way for way in (*closed, *left_open)}
+    open_nonces = [nonce for nonce, way in nonces.items() if way in left_open]
+    try:
+        _check(sockets, pods, {*closed, *left_open})
+        # What must not arrive goes first: by the time the rest has arrived it would have as well.
+        for nonce_set in (set(nonces) - set(open_nonces), set(open_nonces)):
+            await _send(agents, pods, sockets, {nonce: nonces[nonce] for nonce in nonce_set})
+    except AgentError:
+        await _close(agents, pods, sockets)
+        raise
+    received = await _collect(agents, pods, sockets, nonces, open_nonces, wait_ms)
+    return Round(
+        leaking=tuple(sorted(nonces[nonce] for nonce in received if nonces[nonce] in closed)),
+        silent=tuple(sorted(nonces[nonce] for nonce in open_nonces if nonce not in received)),
+    )
+
+
+def _ways(edges: Collection[Edge], pods: Mapping[str, PodAt]) -> frozenset[Way]:
+    """Returns a path for each edge between running pods and each address family that both ends have."""
+    return frozenset(
+        Way(edge, address)
+        for edge in edges
+        if edge.source in pods and edge.target in pods
+        for address in ways(pods[edge.source].addresses, pods[edge.target].addresses)
+    )
+
+
+async def _open(
+    agents: "Agents", pods: Mapping[str, PodAt], wanted: Collection[Way]
+) -> dict[str, ProbeSocket]:
+    """A socket in each target pod, by the pod's name; or the reason why there is none."""
+    targets = {way.edge.target for way in wanted}
+    by_node: dict[str, list[PodRef]] = {}
+    for name in sorted(targets):
+        by_node.setdefault(pods[name].node, []).append(pods[name].ref)
+    opened = await asyncio.gather(*(agents.open_probes(node, tuple(refs)) for node, refs in by_node.items()))
+    return {socket.pod.name: socket for answer in opened for socket in answer.sockets}
+
+
+def _check(sockets: Mapping[str, ProbeSocket], pods: Mapping[str, PodAt], wanted: Collection[Way]) -> None:
+    """Raises AgentError where a target has no socket of the right kind."""
+    for name in sorted({way.edge.target for way in wanted}):
+        if name not in sockets or sockets[name].error:
+            cause = sockets[name].error if name in sockets else "the agent did not mention it"
+            raise AgentError(f"no probe socket in pod {name} on node {pods[name].node}: {cause}")
+    for edge, address in wanted:
+        if family(address) == "IPv6" and not sockets[edge.target].ipv6:
+            raise AgentError(
+                f"the agent of node {pods[edge.target].node} is older than this operator and cuts IPv4 alone,"
+                f" but pod {edge.target} has the address {address}: wait until the new agent runs there"
+            )
+
+
+async def _close(agents: "Agents", pods: Mapping[str, PodAt], sockets: Mapping[str, ProbeSocket]) -> None:
+    """Closes the probe sockets of a failed round. Left open they would use up, within seconds, what a node
+    allows."""
+    by_node: dict[str, list[str]] = {}
+    for name, socket in sockets.items():
+        if not socket.error:
+            by_node.setdefault(pods[name].node, []).append(socket.socket_id)
+    closing = (
+        agents.collect_probes(node, CollectProbes(socket_ids=tuple(ids), wait_ms=0, expected=()))
+        for node, ids in by_node.items()
+    )
+    await asyncio.gather(*closing, return_exceptions=True)  # They close by themselves after a while.
+
+
+async def _send(
+    agents: "Agents", pods: Mapping[str, PodAt], sockets: Mapping[str, ProbeSocket], nonces: Mapping[str, Way]
+) -> None:
+    by_node: dict[str, list[ProbeDatagram]] = {}
+    for nonce, (edge, address) in nonces.items():
+        source = pods[edge.source]
+        datagram = ProbeDatagram(source.ref, address, sockets[edge.target].port, nonce)
+        by_node.setdefault(source.node, []).append(datagram)
+    await asyncio.gather(*(agents.send_probes(node, tuple(some)) for node, some in by_node.items()))
+
+
+async def _collect(
+    agents: "Agents",
+    pods: Mapping[str, PodAt],
+    sockets: Mapping[str, ProbeSocket],
+    nonces: Mapping[str, Way],
+    expected: Collection[str],
+    wait_ms: int,
+) -> set[str]:
+    by_node: dict[str, list[str]] = {}
+    for name in sockets:
+        by_node.setdefault(pods[name].node, []).append(name)
+    collected = await asyncio.gather(
+        *(
+            agents.collect_probes(
+                node,
+                CollectProbes(
+                    socket_ids=tuple(sockets[name].socket_id for name in names),
+                    wait_ms=wait_ms,
+                    expected=tuple(
+                        nonce for nonce in expected if pods[nonces[nonce].edge.target].node == node
+                    ),
+                ),
+            )
+            for node, names in by_node.items()
+        )
+    )
+    arrived = {nonce for answer in collected for some in answer.received.values() for nonce in some}
+    return arrived & set(nonces)
+
+
+def format_ways(some: Collection[Way]) -> str:
+    """Lists the first four paths, and counts the rest."""
+    shown = [f"{edge.source} to {edge.target} over {family(address)}" for edge, address in list(some)[:4]]
+    more = len(some) - len(shown)
+    return ", ".join(shown) + (f" and {more} more" if more > 0 else "")
