@@ -1,9 +1,11 @@
 """Puts the operator's clock on the event loop's virtual time, so that waiting for a timer costs little."""
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
+from faultlab_embedded.store import objects
 from faultlab_operator.core import SystemClock
 
 from tests.support.virtual_time import use_virtual_time
@@ -14,3 +16,5 @@ def skip_idle_time(loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPa
     clock = use_virtual_time(loop, monkeypatch)
     monkeypatch.setattr(SystemClock, "monotonic", lambda _: clock.monotonic())
     monkeypatch.setattr(SystemClock, "now", lambda _: clock.now())
+    # The API server too, or on a slow machine it would create objects in the operator's future.
+    monkeypatch.setattr(objects, "datetime", SimpleNamespace(now=lambda _zone: clock.now()))
