@@ -30,8 +30,9 @@ from faultlab_cli.outputs import file_argument
 from faultlab_operator.faults.network import FAULT
 
 sys.path.append(str(Path(__file__).parents[1]))
+from tests.support.polling import until
 from tests.unit.chaos.network_lab import NetworkLab, interfaces
-from tests.unit.chaos.pod_lab import Node, Pod, until
+from tests.unit.chaos.pod_lab import Node, Pod
 
 PACKETS_PER_S: Final = 10_000
 PACKETS: Final = 15_000
@@ -94,7 +95,7 @@ async def accuracy(lab: NetworkLab, spec: dict[str, Any]) -> dict[str, float]:
 
 async def heal(lab: NetworkLab) -> None:
     await lab.inject()
-    await until("nothing is left", lambda: not any(map(interfaces, lab.node.pods)))
+    await until(lambda: not any(map(interfaces, lab.node.pods)), "nothing is left")
 
 
 async def timing(lab: NetworkLab) -> dict[str, float]:
@@ -140,7 +141,7 @@ async def leaks(lab: NetworkLab) -> dict[str, float]:
     for _ in range(50):
         await lab.inject(*random_faults(lab, 20, chance))
         await heal(lab)
-        await until("its removals are done", lambda: status_of(lab.shaper)["Threads"] == "2")
+        await until(lambda: status_of(lab.shaper)["Threads"] == "2", "its removals are done")
         descriptors = len(os.listdir(f"/proc/{lab.shaper}/fd"))
         sizes.append((descriptors, int(status_of(lab.shaper)["VmRSS"].split()[0])))
     return {

@@ -50,7 +50,7 @@ def _load(folder: Path, code: str, workload: str, members, **fields) -> Path:
 
 def _history(base: str) -> bytes:
     program.fetch(f"{base}/faultlab/finish", "POST", b"")
-    program.wait_until(base, lambda status: status["phase"] == "finished")
+    program.wait_for_status(base, lambda status: status["phase"] == "finished")
     return program.fetch(f"{base}/faultlab/history")
 
 
@@ -64,7 +64,7 @@ def test_two_workers_share_a_set_and_the_login_reaches_none_of_their_files(tmp_p
             tmp_path, code, "set", stores.members(port), workers=2, arrival=Arrival("constantRate", 200)
         )
         with program.running(config, *free_ports(1)) as base:
-            program.wait_until(
+            program.wait_for_status(
                 base, lambda s: s["ok"] > 60 and s["info"] == 2 and s["leaders"] == {"m-0": "m-0"}
             )
             history = _history(base)
@@ -84,7 +84,7 @@ def test_concurrent_transactions_on_redis_meet_every_isolation_level(tmp_path):
         fields = {"keys": Keys(count=1), "arrival": Arrival("constantRate", 2000)}
         config = _load(tmp_path, code, "list-append", stores.members(port), **fields)
         with program.running(config, *free_ports(1)) as base:
-            program.wait_until(base, lambda status: status["ok"] > 300)
+            program.wait_for_status(base, lambda status: status["ok"] > 300)
             history = _history(base)
     verdict = runs.judged(tmp_path, history, "list-append", [*LEVEL_CHECKS, "acknowledgedWritesKept"])
     assert (verdict.verdict, verdict.reasons) == ("Pass", ())
@@ -107,7 +107,7 @@ class Client(Client):
         code = starter_files("queue")["client.py"] + rough
         config = _load(tmp_path, code, "queue", stores.members(port), arrival=Arrival("constantRate", 200))
         with program.running(config, *free_ports(1)) as base:
-            program.wait_until(base, lambda status: status["ok"] > 200 and status["info"] >= 2)
+            program.wait_for_status(base, lambda status: status["ok"] > 200 and status["info"] >= 2)
             history = _history(base)
     verdict = runs.judged(tmp_path, history, "queue")
     assert (verdict.doubts, verdict.lost_writes) == (("clientRestarted",), 0)
