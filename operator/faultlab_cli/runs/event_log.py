@@ -90,6 +90,7 @@ class _Editor:
         self._said_in_term: set[tuple[str | None, int, str]] = set()
         self._lowered_rates: tuple[float, float] | None = None
         self._has_stalled = False
+        self._last_message = ""
 
     def edit(self, event: RunEvent) -> Iterator[RunEvent]:
         """Yields the events to print in place of this event."""
@@ -104,7 +105,10 @@ class _Editor:
             message = self._fault_message(event)
         else:
             message = self._load_message(event)
+        if event.type == "Refused" and message in self._last_message:
+            return  # The scenario has just given the refusal as its reason for not counting.
         if message:
+            self._last_message = message
             yield replace(event, message=message)
 
     def _member_message(self, event: RunEvent) -> str:

@@ -128,6 +128,13 @@ def test_a_busy_machine_is_reported_once_and_warnings_are_kept() -> None:
     ]
 
 
+def test_a_refusal_is_printed_once() -> None:
+    refusal = event(1, "fault", "Refused", "no agent", subject="demo-fault-1")
+    reason = event(1, "scenario", "NotCounting", "demo-fault-1 was refused: no agent")
+    assert messages([refusal]) == [refusal.message]
+    assert messages([reason, refusal]) == [reason.message]
+
+
 def test_elections_before_the_first_fault_are_left_out_or_explained() -> None:
     def election(second: int) -> list[RunEvent]:
         return [event(second, "member", type_) for type_ in ("LeaderLost", "LeaderElected")]
