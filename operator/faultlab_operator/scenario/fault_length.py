@@ -85,7 +85,8 @@ def _current_rate(spec: ScenarioSpec, seen: Observation) -> float | None:
     status = seen.load.status
     if status is None or seen.load.of_requests or spec.load is None or spec.load.shape is not None:
         return None
-    rates = [status.offered_per_second]
+    # A simulated load does not report its offer, which is always the written one.
+    rates = [status.offered_per_second or spec.load.arrival.operations_per_second]
     # An active fault lowers the rate of completed operations only for as long as it lasts.
     is_undisturbed = all(fault.over for fault in seen.faults.values())
     if is_undisturbed and status.pace is not None and status.pace.seconds >= MEASURED_S:

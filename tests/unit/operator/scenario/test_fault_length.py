@@ -70,6 +70,14 @@ def test_a_fault_is_extended_only_as_far_as_needed_and_allowed(seen, limit, fiel
     assert action == CreateFault(0, "run-fault-1", duration=duration)
 
 
+def test_a_load_that_reports_no_rate_is_taken_at_the_written_one() -> None:
+    arrival = {"mode": "constantRate", "operationsPerSecond": 60}
+    load = {"system": {"kind": "RaftCluster", "name": "demo"}, "arrival": arrival}
+    seen = Observation(load=LoadSeen(True, status=load_status("running", 0)))
+    (action,) = step(spec(timeline=[entry(extendUpTo="1m")], load=load), seen).actions
+    assert action == CreateFault(0, "run-fault-1", duration="25s")
+
+
 def test_an_extension_delays_later_faults_and_the_timeout() -> None:
     scenario = spec(timeline=[entry(extendUpTo="1m"), entry("8s")], timeout="20s")
     seen = observe(25, first_fault("1m"))
