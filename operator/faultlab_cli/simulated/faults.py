@@ -44,7 +44,8 @@ class SimulatedFaults:
         leader = self._world.leader()
         leader_name = None if leader is None else leader.machine.name
         scope = Scope(Key("", "", ""), tuple(self._world.machines), (self._load_pod,), {}, leader_name)
-        record = FaultRecord(name, manifest["kind"], None, None, None, None)
+        duration = manifest["spec"]["duration"]
+        record = FaultRecord(name, manifest["kind"], None, None, None, None, spec={"duration": duration})
         inject = self._degrade if record.kind == NetworkFault.kind_name else self._cut
         try:
             record = inject(record, manifest, scope, seed)
@@ -54,7 +55,7 @@ class SimulatedFaults:
             self.seen[name] = FaultSeen(record, refused=str(error))
             return
         self.seen[name] = FaultSeen(structs.replace(record, injected_at=self._now()), selected_at=self._now())
-        self._world.loop.after(int(Duration(manifest["spec"]["duration"]).ms * 1e6), self.heal, name)
+        self._world.loop.after(int(Duration(duration).ms * 1e6), self.heal, name)
 
     def heal(self, name: str) -> None:
         """Ends it, unless it is over."""

@@ -237,6 +237,8 @@ def _fault_manifest(record: RunRecord, fault: FaultRecord) -> dict[str, Any]:
     for index, entry in enumerate(record.spec.get("timeline", ())):
         if fault_name(record.scenario, index) == fault.name:
             spec = entry["fault"]["spec"]
+            if entry.get("extendUpTo") and "duration" in fault.spec:
+                spec = {**spec, "duration": fault.spec["duration"]}
             break
     return {"kind": fault.kind, "metadata": {"name": fault.name, "namespace": "-"}, "spec": spec}
 
