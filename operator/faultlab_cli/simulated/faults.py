@@ -44,7 +44,7 @@ class SimulatedFaults:
         leader = self._world.leader()
         leader_name = None if leader is None else leader.machine.name
         scope = Scope(Key("", "", ""), tuple(self._world.machines), (self._load_pod,), {}, leader_name)
-        duration = manifest["spec"]["duration"]
+        duration = str(manifest["spec"]["duration"])
         record = FaultRecord(name, manifest["kind"], None, None, None, None, spec={"duration": duration})
         inject = self._degrade if record.kind == NetworkFault.kind_name else self._cut
         try:

@@ -335,7 +335,7 @@ def _fault(context: _Context) -> Step:
             if due_in <= context.seen.lead_s:
                 begins_at = context.now + timedelta(seconds=due_in) if due_in > 0 else None
                 duration = extended_duration(context.spec, each.entry, context.seen)
-                actions.append(CreateFault(index, name, begins_at, duration))
+                actions.append(CreateFault(index, name, begins_at, duration and str(duration)))
             else:
                 waits.append(due_in)
         elif fault.refused:

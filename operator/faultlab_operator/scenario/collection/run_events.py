@@ -92,8 +92,8 @@ def record_warnings(recorder: Recorder, scenario: Scenario, seen: Observation, n
     spec, events = scenario.spec, []
     for name in extensions_s(scenario.metadata.name, spec, seen):
         message = (
-            f"the fault is extended to {seen.faults[name].record.spec['duration']}, so that it meets "
-            f"{needed_operations(spec, seen.load)} operations at the load's current rate"
+            f"the fault is extended to {seen.faults[name].record.spec['duration']}, because it needs "
+            f"{needed_operations(spec, seen.load)} operations and the load is slow"
         )
         events.append(recorder.add_once("scenario", "FaultExtended", message, now, subject=name))
     names = [fault_name(scenario.metadata.name, index) for index in range(len(spec.timeline))]

@@ -68,6 +68,7 @@ def step(scenario: ScenarioSpec, seen: Observation, elapsed_s: float = 0) -> Ste
 def test_a_fault_is_extended_only_as_far_as_needed_and_allowed(seen, limit, fields, duration) -> None:
     (action,) = step(spec(timeline=[entry(extendUpTo=limit)], **fields), seen).actions
     assert action == CreateFault(0, "run-fault-1", duration=duration)
+    assert msgspec.json.decode(msgspec.json.encode(action.duration)) == duration
 
 
 def test_a_load_that_reports_no_rate_is_taken_at_the_written_one() -> None:
