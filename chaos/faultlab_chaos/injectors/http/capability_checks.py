@@ -53,7 +53,7 @@ def _end_connection() -> None:
     ):
         # Another process has to hold the connection, because the agent may always copy its own descriptors.
         with server.accept()[0] as accepted:
-            holder = subprocess.Popen(["sleep", str(int(TIMEOUT_S))], stdin=accepted)
+            holder = subprocess.Popen(["sleep", str(int(TIMEOUT_S))], stdin=accepted.fileno())
         with holder:
             try:
                 direct.begin(0)
