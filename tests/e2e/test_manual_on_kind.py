@@ -46,6 +46,24 @@ def test_the_first_run_and_its_logs(reader: Reader) -> None:
     assert "[pod/" in reader.type("kubectl -n faultlab-system logs daemonset/faultlab-agent --prefix")
 
 
+@pytest.mark.parametrize(
+    "command",
+    [
+        "kubectl -n faultlab apply -f chaos/scenarios/lock-holder-pauses.yaml",
+        "kubectl -n faultlab apply -f chaos/scenarios/celebrity-reads.yaml",
+    ],
+    ids=["locks", "sharding"],
+)
+def test_the_other_main_systems_pass(reader: Reader, command: str) -> None:
+    name = Path(command.split()[-1]).stem
+    reader.type(command)
+    try:
+        with reader.leave_running("kubectl -n faultlab get scenarios -w") as output:
+            wait_until(lambda: re.search(rf"{name} .*Pass", output.read_text()), "it passes", 240)
+    finally:
+        reader.shell(f"kubectl -n faultlab delete scenario {name}")
+
+
 def token_of(reader: Reader) -> str:
     link = reader.type(
         "kubectl -n faultlab-system exec deployment/faultlab-operator -- faultlab-operator --page"

@@ -1,4 +1,4 @@
-/** Systems that run as a part of another system, such as the RaftCluster behind a lock. Pure. */
+/** Systems that run as a part of another system, such as the store behind a lock. Pure. */
 
 import type { System } from "./contract.ts";
 
