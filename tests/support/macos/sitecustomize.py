@@ -73,15 +73,21 @@ def is_called_by_psutil():
     return sys._getframe(2).f_globals.get("__name__", "").startswith("psutil")
 
 
-sysconfig.get_config_vars()  # They are loaded from a module that is named after the platform.
-sys.platform = "darwin"
-if hasattr(os, "process_cpu_count"):
-    os.process_cpu_count = os.cpu_count  # On Linux it calls sched_getaffinity.
-platform.system = lambda: "Darwin"
-sys.meta_path.insert(0, NotInstalled())
-builtins.__import__ = import_module
-for module, names in MISSING_NAMES.items():
-    for name in names.split():
-        if hasattr(module, name):
-            delattr(module, name)
-sys.addaudithook(refuse_what_macos_lacks)
+def pretend_to_be_macos():
+    sysconfig.get_config_vars()  # They are loaded from a module that is named after the platform.
+    sys.platform = "darwin"
+    if hasattr(os, "process_cpu_count"):
+        os.process_cpu_count = os.cpu_count  # On Linux it calls sched_getaffinity.
+    platform.system = lambda: "Darwin"
+    sys.meta_path.insert(0, NotInstalled())
+    builtins.__import__ = import_module
+    for module, names in MISSING_NAMES.items():
+        for name in names.split():
+            if hasattr(module, name):
+                delattr(module, name)
+    sys.addaudithook(refuse_what_macos_lacks)
+
+
+# pip would fetch wheels that cannot run here.
+if "pip" not in sys.orig_argv:
+    pretend_to_be_macos()

@@ -22,6 +22,7 @@ from faultlab.contract.load import TOKEN_DIGEST
 from faultlab.history.reading import read_events
 
 from tests.support.concurrently import concurrently
+from tests.support.platforms import needs_linux
 from tests.support.polling import wait_until
 from tests.unit.workloads.load.fake_member import Answer, FakeMember, serving, store
 from tests.unit.workloads.load.program import COMMAND, LOAD, TIMEOUT_S, fetch, running, wait_for_status
@@ -100,6 +101,7 @@ def test_a_run_offers_its_rate_to_every_member_and_leaves_a_complete_history(
     assert len(first.commands) + len(second.commands) == kinds["invoke"]
 
 
+@needs_linux
 @pytest.mark.parametrize("workers", [1, 2])
 def test_a_load_moves_to_a_members_new_address_only_with_the_token(
     tmp_path: Path, workers: int, unused_tcp_port: int, monkeypatch: pytest.MonkeyPatch
@@ -246,6 +248,7 @@ def test_users_follow_a_shape_that_waits_for_the_lab(tmp_path: Path, unused_tcp_
             _wait_for(base, "finished")
 
 
+@needs_linux
 def test_headless_runs_for_its_time_and_ends_by_itself(tmp_path: Path) -> None:
     with serving(_slow_store()) as member:
         config = _config(tmp_path, [member])

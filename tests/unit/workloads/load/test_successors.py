@@ -13,6 +13,7 @@ from faultlab.load.dialects import addresses
 from faultlab.load.worker import Worker, history_path
 from faultlab_operator.loads.reconciler import relocated
 
+from tests.support.platforms import needs_linux
 from tests.unit.workloads.load.fake_member import serving, store
 
 
@@ -46,6 +47,7 @@ def test_only_a_pod_that_answers_takes_a_place_and_only_that_of_one_that_has_lef
     assert list(addresses.succeeded(reported, reported).items()) == after, "it may be sent twice"
 
 
+@needs_linux
 def test_a_client_leaves_a_terminating_pod_that_still_answers_for_its_successor(tmp_path: Path) -> None:
     with serving(store()) as old, serving(store(), "127.0.0.2", old.port) as new:
         members = (PeerAddress("old", "127.0.0.1", client_port=old.port),)

@@ -10,6 +10,10 @@ import pytest
 from faultlab.linux_calls import RWF_DSYNC
 from faultlab.runtime.files import RealFiles
 
+from tests.support.platforms import needs_linux
+
+pytestmark = needs_linux
+
 
 def test_a_synced_write_replaces_what_is_there_and_leaves_the_rest(tmp_path: Path) -> None:
     file = RealFiles().open(tmp_path / "log", create=True)

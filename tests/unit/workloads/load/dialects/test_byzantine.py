@@ -13,6 +13,8 @@ from faultlab.contract.member import PeerAddress
 from faultlab.load.dialects.byzantine import AllMembers
 from faultlab.load.dialects.contract import Indefinite, NotSent, Reply
 
+from tests.support.platforms import needs_linux
+
 SILENT, DOWN = object(), object()
 REFUSAL = hiredis.ReplyError("NOTYET")
 
@@ -65,6 +67,7 @@ def test_otherwise_the_outcome_is_unknown(answers: list[Any], over: Event) -> No
         ask(answers, over)
 
 
+@needs_linux
 @pytest.mark.slow
 def test_a_silent_member_blocks_nobody_when_gevent_patches_after_the_import() -> None:
     """That is the order in a load pod."""

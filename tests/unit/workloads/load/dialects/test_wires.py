@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from tests.support.platforms import needs_linux
 from tests.unit.workloads.load.fake_member import serving
 
 pytestmark = pytest.mark.slow
@@ -43,6 +44,7 @@ print(json.dumps(found))
 """
 
 
+@needs_linux
 @pytest.mark.timeout(60)
 def test_a_connection_takes_what_is_large_and_gives_up_what_is_late() -> None:
     def answer(command: list[bytes]) -> bytes | None:

@@ -12,6 +12,7 @@ from faultlab.contract.locustfile.files import MOST_UNPACKED_BYTES, BadFiles, Fi
 from faultlab.contract.locustfile.settings import LAB_SETTINGS, LAB_VARIABLES, BadSettings, read_settings
 from faultlab.contract.users import UsersReport
 
+from tests.support.platforms import needs_linux
 from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import serving
 from tests.unit.workloads.load.service.test_own_locustfile import _config, _requests
@@ -115,6 +116,7 @@ def test_all_files_together_unpack_to_no_more_than_the_limit() -> None:
         list(Files(packed={"a": half, "b": half, "c": pack(b"x")}).unpacked())
 
 
+@needs_linux
 def test_locust_reads_a_conf_alike_and_has_no_setting_that_was_not_decided() -> None:
     answer = subprocess.run([sys.executable, "-c", ASK_LOCUST, CONF], capture_output=True, check=True)
     options, theirs = json.loads(answer.stdout)

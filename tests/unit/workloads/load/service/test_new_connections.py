@@ -16,6 +16,7 @@ from faultlab.contract.probe_ports import PROBE_PORTS
 from faultlab.history.events import Event
 from faultlab.load.service.reconnecting import Lifetimes
 
+from tests.support.platforms import needs_linux
 from tests.unit.workloads.load.program import fetch, running, wait_for_status
 from tests.unit.workloads.load.service.fake_service import Service, serving
 from tests.unit.workloads.load.service.test_audits import _report
@@ -158,6 +159,7 @@ def test_users_reconnect_without_an_error_and_keep_their_cookies(tmp_path: Path,
     assert service.cookies["/"] == (base_class and "session=1")
 
 
+@needs_linux
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("base_class", "task", "settings", "are_all_new"),

@@ -10,6 +10,7 @@ from faultlab.systems.paxos.system import SYSTEM as PAXOS
 
 from tests.example_system.member.protocol import DurableState
 from tests.example_system.member.system import SYSTEM
+from tests.support.platforms import needs_linux
 
 
 def opened(directory, system=SYSTEM):
@@ -25,6 +26,7 @@ def two_writes(directory):
     return (directory / "table.log").read_bytes(), last
 
 
+@needs_linux
 def test_a_torn_write_loses_both_its_rows_and_its_state_and_the_log_goes_on(tmp_path):
     log, last = two_writes(tmp_path)
     with opened(tmp_path) as storage:
@@ -37,6 +39,7 @@ def test_a_torn_write_loses_both_its_rows_and_its_state_and_the_log_goes_on(tmp_
             assert (storage.state, storage.rows) == (DurableState(1), {b"a": (1, b"x"), b"b": (3, b"z")})
 
 
+@needs_linux
 def test_a_flipped_bit_before_the_last_record_is_refused(tmp_path):
     log, last = two_writes(tmp_path)
     for at in range(last):
@@ -45,6 +48,7 @@ def test_a_flipped_bit_before_the_last_record_is_refused(tmp_path):
             opened(tmp_path)
 
 
+@needs_linux
 def test_a_write_to_a_large_table_only_appends_and_overwrites_do_not_fill_the_disk(tmp_path):
     log = tmp_path / "table.log"
     with opened(tmp_path) as storage:
@@ -65,6 +69,7 @@ def test_the_state_file_of_a_released_paxos_member_opens(tmp_path):
         assert (storage.uuid, storage.state.ballot, storage.state.value) == ("old", (3, "p"), b"tea")
 
 
+@needs_linux
 def test_a_directory_that_lost_its_table_gets_a_new_identity(tmp_path):
     two_writes(tmp_path)
     (tmp_path / "table.log").unlink()

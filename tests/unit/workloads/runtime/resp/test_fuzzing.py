@@ -22,6 +22,7 @@ from faultlab.systems.raft.kv.commands import COMMANDS, prepare, unwrap
 
 from tests.support.budget import budget
 from tests.support.mutations import cut, mutated
+from tests.support.platforms import needs_linux
 
 
 class Store:
@@ -271,6 +272,7 @@ def without_garbage_collection() -> Iterator[None]:
     gc.enable()
 
 
+@needs_linux
 @pytest.mark.slow
 @pytest.mark.usefixtures("without_garbage_collection")
 @pytest.mark.parametrize("chunk", [1 << 30, 7])
