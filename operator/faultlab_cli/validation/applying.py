@@ -89,9 +89,9 @@ def _unpack_list(manifest: Manifest) -> list[Manifest]:
     items = document.get("items") or []
     if not isinstance(items, list):
         raise CliError(f"{manifest.source}: items must be a list")
-    list_node = manifest.node and child_node(manifest.node, "items")
-    nodes = [list_node and child_node(list_node[1], index) for index in range(len(items))]
-    return [
-        Manifest(document, manifest.source, node[1] if node else None)
-        for document, node in zip(items, nodes, strict=True)
-    ]
+    list_entry = child_node(manifest.node, "items") if manifest.node else None
+    manifests = []
+    for index, listed in enumerate(items):
+        entry = child_node(list_entry[1], index) if list_entry else None
+        manifests.append(Manifest(listed, manifest.source, entry[1] if entry else None))
+    return manifests
