@@ -76,7 +76,8 @@ class Lab implements Source {
         const answer = await ask(`${address}/${encodeURIComponent(uid)}?${asked}`, { signal });
         if (answer.status !== 202) return (await answer.json()) as Played;
         const { phase, elapsedMs, expectedMs } = (await answer.json()) as Running;
-        say(status, `${spaced(phase)}: ${Math.round(elapsedMs / 1000)} s of about ${Math.round(expectedMs / 1000)} s. Afterwards you can go through it step by step.`);
+        const expected = elapsedMs > expectedMs ? ", taking longer" : ` of about ${Math.round(expectedMs / 1000)} s`;
+        say(status, `${spaced(phase)}: ${Math.round(elapsedMs / 1000)} s${expected}. Afterwards you can go through it step by step.`);
         await new Promise((then) => setTimeout(then, POLL_MS));
       }
       throw new Error("The run has not ended within half an hour.");
