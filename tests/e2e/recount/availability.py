@@ -92,10 +92,10 @@ def managed(run: Run, match: re.Match[str]) -> Values:
     start, end = baseline(run)
     due = [call.is_write for call in run.calls if start <= _due(call) < end]
     seconds = (end - start) / SECOND
-    yield f"{len(due) / seconds:.0f}", match[2], f"{sum(due) / seconds:.0f}"
+    yield f"{len(due) / seconds:,.0f}", match[2], f"{sum(due) / seconds:,.0f}"
 
 
 @rule(r"^Half of the answers took longer than <n> ms")
 def slow(run: Run, _: re.Match[str]) -> Values:
     calm = [call for call in run.calls if not any(f.start <= _due(call) < f.end for f in run.faults)]
-    yield (f"{median(call.end - _due(call) for call in calm if call.outcome == 'ok') / 10**6:.0f}",)
+    yield (f"{median(call.end - _due(call) for call in calm if call.outcome == 'ok') / 10**6:,.0f}",)
