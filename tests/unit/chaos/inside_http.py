@@ -26,6 +26,7 @@ from faultlab_chaos.contract.wire import HttpInjection, RelayedPod
 from faultlab_chaos.injectors.http.diversion import Diversion, table_names
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 
+from tests.support.deadlines import assert_in_time, retry_if_late_async
 from tests.support.kernel import skip_without_shaping
 from tests.support.polling import until
 from tests.unit.chaos.pod_lab import Node, Pod
@@ -338,15 +339,24 @@ async def test_without_its_relay_a_pod_is_reached_directly_and_the_fault_says_so
 async def test_an_http_fault_ends_with_its_lease_while_the_agent_is_stopped_and_with_the_agent(
     lab: Lab,
 ) -> None:
-    await lab.inject(lab.fault(lease_ms=4000))
-    lab.node.agent.send_signal(signal.SIGSTOP)
-    pooled = lab.connect()
-    assert get(pooled) == 503
-    await until(lambda: get(pooled) == 200, "the rule ends")
-    await until(
-        lambda: get(lab.connect()) and lab.server.callers[-1] == lab.caller.address, "the diversion ends"
-    )
-    lab.node.agent.send_signal(signal.SIGCONT)
+    async def attempt(scale: int) -> None:
+        asked, lease_s = time.monotonic(), 4 * scale
+        await lab.inject(lab.fault(lease_ms=lease_s * 1000))
+        lab.node.agent.send_signal(signal.SIGSTOP)
+        try:
+            pooled = lab.connect()
+            status = get(pooled)
+            assert_in_time(time.monotonic() - asked < lease_s, "a request during the lease")
+            assert status == 503
+            await until(lambda: get(pooled) == 200, "the rule ends")
+            await until(
+                lambda: get(lab.connect()) and lab.server.callers[-1] == lab.caller.address,
+                "the diversion ends",
+            )
+        finally:
+            lab.node.agent.send_signal(signal.SIGCONT)
+
+    await retry_if_late_async(attempt)
 
     await lab.inject(lab.fault("next"))
     assert get(lab.connect()) == 503

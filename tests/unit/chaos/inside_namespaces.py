@@ -22,6 +22,7 @@ from faultlab_chaos.agent.probes import Probes
 from faultlab_chaos.contract import wire
 from faultlab_chaos.injectors.partition.injector import PartitionInjector
 
+from tests.support.deadlines import assert_in_time, retry_if_late_async
 from tests.support.polling import MAX_WAIT_S, until
 from tests.unit.chaos.pod_lab import NODE_ADDRESS, NODE_IPV6, Node, deaf, injection
 
@@ -104,7 +105,7 @@ async def test_the_node_still_reaches_a_pod_that_hears_nobody(node: Node) -> Non
     listener = a.inside(lambda: socket.create_server((a.address, 0)))
     with listener:
         await node.put(OWNER, injection("isolate", deaf(a, b, c), deaf(b, a), deaf(c, a)))
-        with socket.create_connection(listener.getsockname(), timeout=2):
+        with socket.create_connection(listener.getsockname(), timeout=MAX_WAIT_S):
             pass
 
 
@@ -133,38 +134,48 @@ async def test_renewals_keep_a_cut_for_longer_than_its_lease_and_not_one_datagra
     node: Node,
 ) -> None:
     a, b, _ = node.pods
-    wanted = injection("renewed", deaf(b, a), lease_ms=1800)
-    await node.put(OWNER, wanted)
-    sent = 0
-    with a.datagram_socket() as sender, b.datagram_socket() as receiver:
-        ends = time.monotonic() + 6.0
-        while time.monotonic() < ends or sent <= 100:  # A busy machine needs longer for them.
-            await node.put(OWNER, wanted)
-            pause = time.monotonic() + 0.1
-            while time.monotonic() < pause:
-                sender.sendto(b"cut", receiver.getsockname())
-                sent += 1
-                await asyncio.sleep(0.001)
-        await asyncio.sleep(ARRIVAL_S)
-        assert drain(receiver) == 0
-        await node.put(OWNER)
-        assert arrives(sender, receiver)
+
+    async def attempt(scale: int) -> None:
+        wanted = injection("renewed", deaf(b, a), lease_ms=1800 * scale)
+        renewals = [time.monotonic()]
+        await node.put(OWNER, wanted)
+        sent = 0
+        with a.datagram_socket() as sender, b.datagram_socket() as receiver:
+            ends = time.monotonic() + 6.0 * scale
+            while time.monotonic() < ends or sent <= 100:  # A busy machine needs longer for them.
+                renewals.append(time.monotonic())
+                await node.put(OWNER, wanted)
+                pause = time.monotonic() + 0.1
+                while time.monotonic() < pause:
+                    sender.sendto(b"cut", receiver.getsockname())
+                    sent += 1
+                    await asyncio.sleep(0.001)
+            renewals.append(time.monotonic())
+            # A lease begins after its request was sent, and the next renewal is done before the one after it.
+            longest_s = max(later - sent_at for sent_at, later in zip(renewals, renewals[2:], strict=False))
+            assert_in_time(longest_s < wanted.lease_ms / 1000, "every renewal")
+            await asyncio.sleep(ARRIVAL_S)
+            assert drain(receiver) == 0
+            await node.put(OWNER)
+            assert arrives(sender, receiver)
+
+    await retry_if_late_async(attempt)
 
 
 async def test_a_renewal_after_the_lease_has_ended_cuts_again(node: Node) -> None:
     a, b, _ = node.pods
-    wanted = injection("late", deaf(b, a), lease_ms=2000)
-    await node.put(OWNER, wanted)
+    await node.put(OWNER, injection("late", deaf(b, a), lease_ms=1000))
     with a.datagram_socket() as sender, b.datagram_socket() as receiver:
         await until(lambda: arrives(sender, receiver), "b hears a again")
-        await node.put(OWNER, wanted)
+        await node.put(OWNER, injection("late", deaf(b, a), lease_ms=60_000))
         assert not arrives(sender, receiver)
 
 
 async def test_an_empty_table_is_swept_after_its_lease(node: Node) -> None:
     a, b, _ = node.pods
-    await node.put(OWNER, injection("forgotten", deaf(b, a), lease_ms=500))
+    await node.put(OWNER, injection("forgotten", deaf(b, a), lease_ms=60_000))
     assert len(b.tables()) == 1
+    await node.put(OWNER, injection("forgotten", deaf(b, a), lease_ms=500))
     await until(lambda: not b.tables(), "the table is gone", within_s=6)
 
 

@@ -8,6 +8,7 @@ import sys
 import time
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -22,11 +23,12 @@ from faultlab_chaos.tracing.holds import state_of
 from faultlab_chaos.tracing.processes import started_ticks, threads_of
 
 from tests.support.concurrently import concurrently
+from tests.support.deadlines import assert_in_time, retry_if_late
 from tests.support.polling import wait_until
 
 POD = PodRef("lab", "demo-0", "embedded://demo-0")
-LEASE_MS, RENEWAL_S = 3000, 1.6
-"""Two waits for a renewal outlast the lease, and one leaves room for a stall of the machine."""
+LEASE_MS = 1000
+HOUR_MS = 3_600_000
 TREE = """
 import subprocess, threading, time
 for _ in range(4):
@@ -109,18 +111,17 @@ def test_a_container_is_paused_with_all_its_threads_and_children_until_its_lease
 ) -> None:
     process = pods.start(TREE)
     wait_until(lambda: len(threads_of(process)) == 6, "started its threads and its child")
-    pause = ProcessInjection("f", LEASE_MS, held=(POD,))
+    pause = ProcessInjection("f", HOUR_MS, held=(POD,))
     with injector(pods) as agent:
         agent.tidy()
         assert one(agent.apply("lab", [pause])).applied
         assert {state_of(thread) for thread in threads_of(process)} == {"t"}
         assert one(agent.active()).applied
-        time.sleep(RENEWAL_S)
         asked = time.monotonic()
-        agent.apply("lab", [pause])
+        agent.apply("lab", [msgspec.structs.replace(pause, lease_ms=LEASE_MS)])
         renewed = time.monotonic()
-        wait_until(lambda: state_of(process) != "t", "ended with its lease", within_s=5)
-        assert time.monotonic() - asked >= LEASE_MS / 1000, "the lease was not renewed"
+        wait_until(lambda: state_of(process) != "t", "ended with its new lease", within_s=5)
+        assert time.monotonic() - asked >= LEASE_MS / 1000, "it ended before its lease"
         # The agent counts the lease from a little later than its tracer.
         time.sleep(max(0.0, renewed + LEASE_MS / 1000 - time.monotonic()))
         assert agent.active() == []
@@ -180,22 +181,27 @@ def test_a_container_is_killed_and_its_successor_is_not(pods: Pods) -> None:
 
 @pytest.mark.slow
 def test_whoever_started_a_killed_container_learns_of_its_end_when_it_may_start_the_next() -> None:
-    concurrently(_end_stays_unseen_while_it_is_renewed, [signal.SIGKILL, signal.SIGTERM])
+    def check(number: int) -> None:
+        retry_if_late(partial(_end_stays_unseen_while_it_is_renewed, number))
+
+    concurrently(check, [signal.SIGKILL, signal.SIGTERM])
 
 
-def _end_stays_unseen_while_it_is_renewed(number: int) -> None:
-    kill = ProcessInjection("f", LEASE_MS, killed=(POD,), signal=number, unseen=True)
+def _end_stays_unseen_while_it_is_renewed(number: int, scale: int) -> None:
+    lease_ms = LEASE_MS * scale
+    kill = ProcessInjection("f", HOUR_MS, killed=(POD,), signal=number, unseen=True)
     with own_pods() as pods, injector(pods) as agent:
         killed = pods.start(TREE)
         wait_until(lambda: len(threads_of(killed)) == 6, "started its threads and its child")
         agent.tidy()
-        assert one(agent.apply("lab", [kill])).applied
+        asked = time.monotonic()
+        assert one(agent.apply("lab", [msgspec.structs.replace(kill, lease_ms=lease_ms)])).applied
         assert pods.process is not None
         pods.container = "embedded://ended"
-        for _ in range(2):
-            time.sleep(RENEWAL_S)
-            assert one(agent.apply("lab", [kill])).applied
-            assert (state_of(killed), pods.process.poll()) == ("Z", None)
+        assert one(agent.apply("lab", [kill])).applied
+        assert_in_time(time.monotonic() - asked < lease_ms / 1000, "the renewal")
+        time.sleep(1.5 * lease_ms / 1000)  # The first lease is over.
+        assert (state_of(killed), pods.process.poll()) == ("Z", None)
         agent.apply("lab", [msgspec.structs.replace(kill, unseen=False)])
         assert pods.process.wait(timeout=TIMEOUT_S) == -number
 
@@ -204,10 +210,11 @@ def _end_stays_unseen_while_it_is_renewed(number: int) -> None:
 def test_an_end_that_nobody_renews_is_learnt_of_with_its_lease(pods: Pods) -> None:
     pods.start(TREE)
     with injector(pods) as agent:
-        agent.apply("lab", [ProcessInjection("f", LEASE_MS, killed=(POD,), unseen=True)])
+        asked = time.monotonic()
+        agent.apply("lab", [ProcessInjection("f", 3000, killed=(POD,), unseen=True)])
         assert pods.process is not None
-        assert pods.process.poll() is None
         assert pods.process.wait(timeout=TIMEOUT_S) == -signal.SIGKILL
+        assert time.monotonic() - asked >= 3, "the end was seen before the lease was over"
 
 
 def test_the_agent_does_not_hold_itself(pods: Pods) -> None:

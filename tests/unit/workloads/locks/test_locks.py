@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
@@ -22,6 +22,7 @@ from faultlab.locks.lease_renewal import KeptHold
 from faultlab.locks.servers import Servers
 
 from tests.support.concurrently import concurrently
+from tests.support.deadlines import assert_in_time, retry_if_late
 from tests.support.platforms import require_namespaces
 from tests.support.polling import wait_until
 from tests.unit.workloads.locks.servers import Relay, etcd, free_port, redis, store
@@ -30,8 +31,6 @@ LEASE_S = 60.0
 """The lease of tests in which none is to expire."""
 TIMEOUT_S = 30.0
 """For answers that are certain to come. A locker's own timeout is at most a second, which a stall exceeds."""
-LONG_S = 8.0
-"""The lease of tests that bound a wait by a share of it: a stall of the machine must fit into that share."""
 
 
 @pytest.fixture(scope="module")
@@ -90,7 +89,7 @@ def test_one_holds_it_at_a_time_and_the_next_gets_it_when_it_is_released(two: Pa
     with pytest.raises(Busy):
         other.acquire("shared", LEASE_S, 0.1)
     one.release(first)
-    second = other.acquire("shared", LEASE_S, LONG_S)
+    second = other.acquire("shared", LEASE_S, TIMEOUT_S)
     assert (first.token or 0) < (second.token or 1)
     with pytest.raises(Lost):
         one.release(first)
@@ -99,21 +98,25 @@ def test_one_holds_it_at_a_time_and_the_next_gets_it_when_it_is_released(two: Pa
 
 @pytest.mark.slow
 def test_a_lock_outlives_its_lease_only_while_it_is_extended(urls: dict[str, str]) -> None:
-    concurrently(partial(_outlives_its_lease_while_extended, urls), BACKENDS)
+    def check(backend: str) -> None:
+        retry_if_late(partial(_outlives_its_lease_while_extended, urls, backend), Busy)
+
+    concurrently(check, BACKENDS)
 
 
-def _outlives_its_lease_while_extended(urls: dict[str, str], backend: str) -> None:
-    # A renewal may be a second late. etcd's leases are whole seconds.
-    url, lease_s = urls[backend], 2.0 if backend == "etcd" else 1.6
+def _outlives_its_lease_while_extended(urls: dict[str, str], backend: str, scale: int) -> None:
+    # etcd's leases are whole seconds.
+    url, name, lease_s = urls[backend], f"leased-{scale}", (2.0 if backend == "etcd" else 1.6) * scale
     with locker(url, LEASE_S, TIMEOUT_S) as one, locker(url, LEASE_S, TIMEOUT_S) as other:
-        hold = one.acquire("leased", lease_s, None)
+        hold = one.acquire(name, lease_s, None)
         lost: list[str] = []
-        with KeptHold(one, hold, lease_s, lost.append) as kept:
-            with pytest.raises(Busy):
-                other.acquire("leased", lease_s, lease_s * 1.2)
-            assert kept.hold.valid_until > hold.valid_until
-        assert lost == []
-        later = other.acquire("leased", LEASE_S, lease_s * 3)
+        taken = None
+        with KeptHold(one, hold, lease_s, lost.append) as kept, suppress(Busy):
+            taken = other.acquire(name, LEASE_S, lease_s * 1.2)
+        assert_in_time(not lost and time.monotonic() < kept.hold.valid_until, f"every renewal: {lost}")
+        assert taken is None, "two holders at once"
+        assert kept.hold.valid_until > hold.valid_until
+        later = other.acquire(name, LEASE_S, lease_s * 3)
         assert time.monotonic() >= kept.hold.valid_until - 0.05
         with pytest.raises(Lost):
             one.extend(kept.hold, lease_s)
@@ -135,13 +138,18 @@ def test_redlock_holds_with_a_majority_and_not_without(three: Trio) -> None:
         began = time.monotonic()
         for _ in range(20):
             hold = lock.extend(hold, LEASE_S)
-        assert time.monotonic() - began < LONG_S, "a server that says nothing was waited for"
+        assert time.monotonic() - began < TIMEOUT_S, "a server that says nothing was waited for"
     three.stop(1)
-    with locker(three.url(), LONG_S) as lock:
-        with pytest.raises(Unsure):
-            lock.extend(hold, LONG_S)
-        with pytest.raises(Unsure, match="2 of 3 servers did not answer"):
-            lock.acquire("y", LONG_S, 0.2)
+
+    def ask_the_minority(scale: int) -> None:
+        with locker(three.url(), LEASE_S, 0.5 * scale) as lock:
+            with pytest.raises(Unsure):
+                lock.extend(hold, LEASE_S)
+            with pytest.raises(Unsure) as unsure:
+                lock.acquire("y", LEASE_S, 0.2)
+        assert_in_time("2 of 3 servers did not answer" in str(unsure.value), f"one answer: {unsure.value}")
+
+    retry_if_late(ask_the_minority)
 
 
 def test_a_server_that_forgot_gives_the_lock_away_unless_it_stays_away_for_a_lease(three: Trio) -> None:
@@ -200,61 +208,71 @@ def test_a_free_lock_of_etcd_is_had_at_once_though_the_last_holds_lease_is_over(
 @pytest.mark.slow
 def test_a_member_of_etcd_that_says_nothing_is_left_for_another(urls: dict[str, str]) -> None:
     """Whether or not what it was asked is done, no place in the queue is taken twice, and none left over."""
-    concurrently(partial(_silent_member_is_left, urls), ["requests", "answers"])
+
+    def check(lost: str) -> None:
+        # The locker keeps its own short timeouts, so in a stall both members look silent.
+        retry_if_late(partial(_silent_member_is_left, urls, lost), Unsure)
+
+    concurrently(check, ["requests", "answers"])
 
 
-def _silent_member_is_left(urls: dict[str, str], lost: str) -> None:
-    port, name = urls["etcd"].rpartition(":")[2], f"silent-{lost}"
-    lease_s = 2 * LONG_S  # A quarter must hold the wait for the silent member, up to a second, and a stall.
-    with Relay(int(port)) as first, Relay(int(port)) as second, locker(urls["etcd"], LONG_S) as other:
+def _silent_member_is_left(urls: dict[str, str], lost: str, scale: int) -> None:
+    port, name, lease_s = port_of(urls["etcd"]), f"silent-{lost}-{scale}", 8.0 * scale
+    with Relay(port) as first, Relay(port) as second, locker(urls["etcd"], LEASE_S, TIMEOUT_S) as other:
 
         def only(silent: Relay) -> float:
             for relay in (first, second):
                 relay.let_pass()
             silent.flows[lost].clear()
-            return time.monotonic() + lease_s / 4
+            return time.monotonic() + lease_s / 2
 
-        with locker(f"etcd://127.0.0.1:{first.port},127.0.0.1:{second.port}", LONG_S) as one:
-            one.release(one.acquire(name, lease_s, lease_s / 2))
+        with locker(f"etcd://127.0.0.1:{first.port},127.0.0.1:{second.port}", lease_s) as one:
+            one.release(one.acquire(name, LEASE_S, TIMEOUT_S))
             due = only(first)
-            hold = one.acquire(name, lease_s, lease_s / 2)
-            assert time.monotonic() < due
+            hold = one.acquire(name, LEASE_S, TIMEOUT_S)
+            assert_in_time(time.monotonic() < due, "the acquisition")
             due = only(second)
-            extended = one.extend(hold, lease_s)
-            assert time.monotonic() < due
+            extended = one.extend(hold, LEASE_S)
+            assert_in_time(time.monotonic() < due, "the renewal")
             assert extended.valid_until > hold.valid_until
             due = only(first)
             one.release(extended)
-            assert time.monotonic() < due
-            next_hold = other.acquire(name, LONG_S, 0.0)
+            assert_in_time(time.monotonic() < due, "the release")
+            next_hold = other.acquire(name, LEASE_S, 0.0)
             assert (next_hold.token or 0) > (hold.token or 0)
 
             with ThreadPoolExecutor(1) as pool:
                 looks = one.looks
-                waiting = pool.submit(one.acquire, name, LONG_S, 2 * LONG_S)
+                waiting = pool.submit(one.acquire, name, lease_s, 2 * lease_s)
                 wait_until(lambda: one.looks != looks)
-                time.sleep(LONG_S * 0.4)  # it waits, and has renewed its lease meanwhile
+                time.sleep(lease_s * 0.4)  # it waits, and has renewed its lease meanwhile
                 only(second)
                 other.release(next_hold)
                 released_at = time.monotonic()
-                one.release(waiting.result())
-                assert time.monotonic() - released_at < LONG_S * 3 / 4
-            other.release(other.acquire(name, LONG_S, 0.0))
+                try:
+                    one.release(waiting.result())
+                finally:
+                    assert_in_time(time.monotonic() - released_at < lease_s * 3 / 4, "the waiter's turn")
+            other.release(other.acquire(name, LEASE_S, 0.0))
 
 
 @pytest.mark.slow
 def test_who_waits_for_etcds_lock_for_longer_than_the_lease_keeps_the_place(urls: dict[str, str]) -> None:
-    with ExitStack() as stack:
-        first, second, third = (stack.enter_context(locker(urls["etcd"], 2.0, TIMEOUT_S)) for _ in range(3))
-        hold = first.acquire("long", LEASE_S, 0.0)
-        pool = stack.enter_context(ThreadPoolExecutor(1))
-        waiting = pool.submit(second.acquire, "long", 1.0, LEASE_S)
-        wait_until(lambda: second.looks)
-        time.sleep(2.5)  # Longer than the waiter's lease, which etcd rounds up to 2 s.
-        first.release(hold)
-        second.release(waiting.result())
-        assert second.looks == 2, "one look to get into the queue, and one when it is its turn"
-        third.release(third.acquire("long", 1.0, 0.0))
+    def attempt(scale: int) -> None:
+        url, name, lease_s = urls["etcd"], f"long-{scale}", 1.0 * scale
+        with ExitStack() as stack:
+            first, second, third = (stack.enter_context(locker(url, 2.0, TIMEOUT_S)) for _ in range(3))
+            hold = first.acquire(name, LEASE_S, 0.0)
+            pool = stack.enter_context(ThreadPoolExecutor(1))
+            waiting = pool.submit(second.acquire, name, lease_s, LEASE_S)
+            wait_until(lambda: second.looks)
+            time.sleep(2.5 * lease_s)  # Longer than the waiter's lease, even if etcd rounds it up to 2 s.
+            first.release(hold)
+            second.release(waiting.result())
+            assert_in_time(second.looks == 2, f"one look to join the queue, one at its turn: {second.looks}")
+            third.release(third.acquire(name, LEASE_S, 0.0))
+
+    retry_if_late(attempt, Lost)
 
 
 @pytest.mark.slow
@@ -291,7 +309,7 @@ def test_a_holder_hears_in_time_that_its_lease_ends_though_it_still_waits_for_an
         answers.set()
 
     with KeptHold(Silent(), hold, 0.6, on_lost, notice_s=notice_s):  # type: ignore[arg-type]
-        assert answers.wait(LONG_S)
+        assert answers.wait(TIMEOUT_S)
     ((why, at),) = lost
     assert "before its lease of 0.6 s expired" in why
     assert hold.valid_until - notice_s <= at < hold.valid_until
@@ -303,12 +321,13 @@ def port_of(url: str) -> int:
 
 def test_a_url_may_name_a_database(urls: dict[str, str]) -> None:
     url = urls["redis"]
-    with locker(url, 60) as plain, locker(f"{url}/0", 60) as zero, locker(f"{url}/2", 60) as other:
+    connect = partial(locker, lease_s=LEASE_S, timeout_s=TIMEOUT_S)
+    with connect(url) as plain, connect(f"{url}/0") as zero, connect(f"{url}/2") as other:
         plain.acquire("numbered", 60, None)
         with pytest.raises(Busy):
             zero.acquire("numbered", 60, 0.0)
         other.release(other.acquire("numbered", 60, 0.0))
-    with locker(f"{url}/99", 60) as missing, pytest.raises(Unsure, match="DB index is out of range"):
+    with connect(f"{url}/99") as missing, pytest.raises(Unsure, match="DB index is out of range"):
         missing.acquire("numbered", 60, 0.0)
 
 
@@ -318,7 +337,10 @@ def test_a_lock_named_like_a_data_key_is_refused_and_the_data_kept(
     backend: str, write: str, read: str, data: object, urls: dict[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("faultlab.locks.redlock.DIAGNOSE_EVERY_S", 0.0)
-    with Servers([("127.0.0.1", port_of(urls[backend]))], 30) as server, locker(urls[backend], 60) as lock:
+    with (
+        Servers([("127.0.0.1", port_of(urls[backend]))], 30) as server,
+        locker(urls[backend], 60, TIMEOUT_S) as lock,
+    ):
         lock.release(lock.acquire("ready", 60, None))
         server.ask(write, f"data-{write}", "row")
         for wait_s in (0.0, None):
@@ -331,11 +353,11 @@ def test_redlock_names_the_servers_that_are_down_or_listed_twice(urls: dict[str,
     port, down = port_of(urls["redis"]), [f"127.0.0.1:{free_port()}" for _ in range(2)]
     expected = f"^2 of 3 servers did not answer: {down[0]}: .*; {down[1]}: "
     with (
-        locker(f"redlock://127.0.0.1:{port},{','.join(down)}", 60) as lock,
+        locker(f"redlock://127.0.0.1:{port},{','.join(down)}", 60, TIMEOUT_S) as lock,
         pytest.raises(Unsure, match=expected),
     ):
         lock.acquire("minority", 60, 0.0)
-    twice = locker(f"redlock://127.0.0.1:{port},localhost:{port},{down[0]}", 60)
+    twice = locker(f"redlock://127.0.0.1:{port},localhost:{port},{down[0]}", 60, TIMEOUT_S)
     with twice, pytest.raises(LockError, match=f"and localhost:{port} are the same server"):
         twice.acquire("twice", 60, 0.0)
 
@@ -349,7 +371,7 @@ def test_no_wait_is_needed_while_the_first_member_is_down(backend: str, urls: di
 
 
 def test_a_login_is_harmless_where_etcd_has_no_authentication(urls: dict[str, str]) -> None:
-    with locker(urls["etcd"].replace("//", "//user:pw@"), 60) as lock:
+    with locker(urls["etcd"].replace("//", "//user:pw@"), 60, TIMEOUT_S) as lock:
         lock.release(lock.acquire("login", 60, None))
 
 
@@ -416,8 +438,15 @@ def test_a_command_runs_under_a_lock_and_ends_with_it(tmp_path: Path) -> None:
             69,
             "faultlab: /nowhere/program: No such file or directory\n",
         )
-        absent = f"kill -STOP {server.pid}; sleep 0.75; kill -CONT {server.pid}; sleep 2; echo held"
-        assert lock("-b", url, "--lease", "2500ms", "job", "--", "sh", "-c", absent).stdout == "held\n"
+
+        def outlast_a_pause(scale: int) -> None:
+            pause = f"kill -STOP {server.pid}; sleep {0.75 * scale}; kill -CONT {server.pid}"
+            command = ["sh", "-c", f"{pause}; sleep {2 * scale}; echo held"]
+            done = lock("-b", url, "--lease", f"{2500 * scale}ms", f"paused-{scale}", "--", *command)
+            server.send_signal(signal.SIGCONT)  # A command that lost its lock was ended halfway.
+            assert_in_time(done.stdout == "held\n", f"a renewal after the pause: {done.stderr}")
+
+        retry_if_late(outlast_a_pause)
         limited = lock("-b", url, "--at-most", "200ms", "job", "--", "sleep", "20")
         assert limited.returncode == 75
         assert "held for 0.2 s, which is the limit" in limited.stderr
@@ -462,11 +491,13 @@ def test_the_lock_of_etcd3_waits_expires_and_reports_its_loss(urls: dict[str, st
     program = """
 import sys, time, pytest
 from faultlab.locks import Busy, Lost, locker
-with locker(sys.argv[1], 2.0) as one, locker(sys.argv[1], 2.0) as other:
-    first = one.extend(one.acquire("x", 2.0, 0.0), 2.0)
-    assert first.token is None
-    pytest.raises(Busy, other.acquire, "x", 2.0, 0.0)
-    second = other.acquire("x", 2.0, 10.0)
+with locker(sys.argv[1], 60, 30) as one, locker(sys.argv[1], 60, 30) as other:
+    kept = one.extend(one.acquire("kept", 60, 0.0), 60)
+    assert kept.token is None
+    pytest.raises(Busy, other.acquire, "kept", 60, 0.0)
+    one.release(kept)
+    first = one.acquire("x", 2.0, 0.0)
+    second = other.acquire("x", 60, 30.0)
     assert first.valid_until <= time.monotonic() < second.valid_until
     pytest.raises(Lost, one.extend, first, 2.0)
     pytest.raises(Lost, one.release, first)

@@ -117,7 +117,8 @@ async def test_a_primary_and_its_replica(stores: Stores, http: aiohttp.ClientSes
     os.kill(backend, signal.SIGSTOP)
     try:
         poll = asyncio.create_task(asyncio.wait_for(poller.fetch_status("db-1", PRIMARY), 0.1))
-        await asyncio.wait([poll], timeout=4)
+        for _ in range(40):  # Four seconds in steps, so that a stall of the machine uses up only one step.
+            await asyncio.wait([poll], timeout=0.1)
         assert isinstance(poll.exception(), TimeoutError), "a paused server holds no poll up"
     finally:
         os.kill(backend, signal.SIGCONT)

@@ -18,10 +18,11 @@ from faultlab.systems.locks.clients import client
 from faultlab.systems.locks.clients.client import Client
 from faultlab.systems.locks.clients.record import Recorder
 
+from tests.support.deadlines import assert_in_time, retry_if_late
+
 pytestmark = pytest.mark.slow
 
-LEASE_S = 2.4
-"""Half of it outlasts a stall of the machine."""
+LEASE_S = 1.2
 
 
 class Lock:
@@ -71,10 +72,15 @@ def test_a_client_hears_before_the_end_that_it_loses_its_lock_and_keeps_none_for
 ) -> None:
     """One that gets no answer, and one that hangs in its write."""
     monkeypatch.setattr(client, "NOTICE", notice)
+    retry_if_late(functools.partial(_loses_its_lock, monkeypatch, answers, work_s))
+
+
+def _loses_its_lock(monkeypatch: pytest.MonkeyPatch, answers: bool, work_s: float, scale: int) -> None:
+    lease_s = LEASE_S * scale
     stopping = threading.Event()
     lock = Lock(stopping, answers=answers)
     config = LockersConfig(
-        "pod", "x", "", "", clients=1, lease_ms=int(LEASE_S * 1000), work_ms=int(work_s * 1000)
+        "pod", "x", "", "", clients=1, lease_ms=round(lease_s * 1000), work_ms=int(work_s * 1000)
     )
     recorder = Recorder("x", "pod", time.monotonic_ns())
     writable, begin = threading.Event(), recorder.begin
@@ -96,13 +102,15 @@ def test_a_client_hears_before_the_end_that_it_loses_its_lock_and_keeps_none_for
     by_name: dict[str, Operation] = {op.f: op for op in pair_events(events)}
     lost_s = by_name["lost"].start / 1e9
     lease_ends_s = lock.until - recorder.start_ns / 1e9
-    assert lost_s < lease_ends_s
+    assert_in_time(lost_s < lease_ends_s, "the notice")
     if answers:
+        limit_s = by_name["enter"].start / 1e9 + work_s + lease_s
+        assert_in_time(limit_s < lost_s, "every renewal up to the limit")
         wrote = by_name["guarded"]
         assert wrote.end is not None
-        assert by_name["enter"].start / 1e9 + work_s + LEASE_S < lost_s < wrote.end / 1e9
+        assert lost_s < wrote.end / 1e9
     else:
-        assert by_name["release"].start / 1e9 < lease_ends_s
+        assert_in_time(by_name["release"].start / 1e9 < lease_ends_s, "the release")
 
 
 @pytest.mark.parametrize(

@@ -18,6 +18,7 @@ from faultlab.history.operations import pair_events
 from faultlab.locks.servers import Servers
 
 from tests.support.platforms import needs_linux
+from tests.support.polling import MAX_WAIT_S, wait_until
 from tests.unit.workloads.locks.servers import free_port, redis, started
 
 pytestmark = needs_linux
@@ -63,26 +64,24 @@ def test_clients_share_a_lock_and_write_down_every_hold(tmp_path: Path) -> None:
     command += ["--dashboard", f"127.0.0.1:{free_port()}"]  # Nothing listens there, and the clients go on.
     with redis(store, tmp_path), started(guard, client):
         with started([*command, "--admin-port", str(own), "--port", str(page)], page) as process:
-            deadline = time.monotonic() + 60
             # Redis has no queue, so one client may lose every race for a while.
-            while len(holders(page)) < 3 or json.loads(asked(own, "/status"))["holds"] < 20:
-                assert time.monotonic() < deadline
-                time.sleep(0.05)
+            wait_until(
+                lambda: len(holders(page)) >= 3 and json.loads(asked(own, "/status"))["holds"] >= 20,
+                within_s=20,
+            )
             # Locust would catch SIGWINCH, the mark before each write.
             caught = re.search(r"SigCgt:\s+(\w+)", Path(f"/proc/{process.pid}/status").read_text())
             assert caught is not None
             assert not int(caught[1], 16) & 1 << signal.SIGWINCH - 1
             asked(page, "/faultlab/finish", "POST")
-            while json.loads(asked(page, "/faultlab/status"))["phase"] != "finished":
-                assert time.monotonic() < deadline
-                time.sleep(0.05)
+            wait_until(lambda: json.loads(asked(page, "/faultlab/status"))["phase"] == "finished")
             history = [
                 msgspec.json.decode(line, type=Event)
                 for line in asked(page, "/faultlab/history").splitlines()
             ]
             process.send_signal(signal.SIGTERM)
             assert process.wait(30) == 0
-        with Servers([("127.0.0.1", client)], 5.0) as guarded:
+        with Servers([("127.0.0.1", client)], MAX_WAIT_S) as guarded:
             counts = json.loads(guarded.ask("COUNTS")[0])["redis"]
     holds = [event for event in history if event.f == "release" and event.type == "ok"]
     (kept,) = [event.value for event in history if event.f == "contents" and event.type == "ok"]
@@ -115,8 +114,5 @@ def test_clients_that_wait_for_their_turn_are_ready_and_leave_the_lock_alone(tmp
     command = [str(BIN / "faultlab-node"), "lockers", "--config", f"{tmp_path}/lockers.json"]
     ports = ["--listen", "127.0.0.1", "--admin-port", str(own), "--port", str(page)]
     with redis(store, tmp_path), started([*command, *ports], page):
-        deadline = time.monotonic() + 20
-        while json.loads(asked(page, "/faultlab/status")).get("runningSinceMonotonicNs") is None:
-            assert time.monotonic() < deadline
-            time.sleep(0.05)
+        wait_until(lambda: json.loads(asked(page, "/faultlab/status")).get("runningSinceMonotonicNs"))
         assert asked(page, "/faultlab/history") == b""

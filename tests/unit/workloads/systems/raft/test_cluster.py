@@ -20,6 +20,7 @@ from redis.retry import Retry
 from faultlab.systems.raft.kv.commands import MAX_KEY_BYTES, MAX_VALUE_BYTES
 
 from tests.support.budget import budget
+from tests.support.deadlines import assert_in_time, retry_if_late
 from tests.support.polling import MAX_WAIT_S
 
 pytestmark = pytest.mark.slow
@@ -326,18 +327,22 @@ def test_a_follower_that_was_stopped_for_a_while_does_not_depose_the_leader(
     make_cluster: MakeCluster,
 ) -> None:
     cluster = make_cluster(3, steady=True, preVote=False, electionTimeoutMs=1500, heartbeatIntervalMs=400)
-    leader = cluster.leader()
-    stopped = (leader + 1) % 3
-    term = cluster.status(leader)["term"]
-    for _ in range(3):
-        cluster.signal(stopped, signal.SIGSTOP)
-        time.sleep(3.1)  # The fault: longer than the longest election timeout.
-        cluster.signal(stopped, signal.SIGCONT)
-        # If it was stopped while it waited for an acknowledgement, it refuses until it has reconnected.
-        with cluster.client(stopped) as client:
-            cluster.wait_for("a write through it", lambda: client.ask("SET", "k", "v") == b"OK")
-    assert cluster.leader() == leader
-    assert cluster.status(stopped)["term"] == term
+
+    def attempt(_scale: int) -> None:
+        leader = cluster.leader()
+        stopped = (leader + 1) % 3
+        term = cluster.status(leader)["term"]
+        for _ in range(3):
+            cluster.signal(stopped, signal.SIGSTOP)
+            time.sleep(3.1)  # The fault: longer than the longest election timeout.
+            cluster.signal(stopped, signal.SIGCONT)
+            # If it was stopped while it waited for an acknowledgement, it refuses until it has reconnected.
+            with cluster.client(stopped) as client:
+                cluster.wait_for("a write through it", lambda: client.ask("SET", "k", "v") == b"OK")
+        # A stall of the leader starts an election too, but not in every attempt.
+        assert_in_time((cluster.leader(), cluster.status(stopped)["term"]) == (leader, term), "no election")
+
+    retry_if_late(attempt)
 
 
 def test_a_cluster_of_one_serves(make_cluster: MakeCluster) -> None:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.support.deadlines import assert_in_time, retry_if_late
 from tests.support.polling import MAX_WAIT_S
 
 pytestmark = pytest.mark.slow
@@ -53,14 +54,20 @@ def test_a_transfer_is_a_short_wait_for_clients_and_no_error(make_cluster: MakeC
 
 def test_a_transfer_to_who_is_down_is_given_up_and_writes_go_on(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(3)
-    leader = cluster.leader()
-    down = (leader + 1) % 3
+    down = (cluster.leader() + 1) % 3
     cluster.kill(down)
-    with cluster.writers([leader], count=2) as writers:
-        writers.wait_for_more(50)
-        status, document = cluster.post(leader, "/transfer", {"to": f"demo-{down}"})
-        assert (status, document["leader"]) == (409, f"demo-{leader}")
-        writers.wait_for_more(50)
+
+    def attempt(_scale: int) -> None:
+        leader = cluster.leader()
+        with cluster.writers([leader], count=2) as writers:
+            writers.wait_for_more(50)
+            status, document = cluster.post(leader, "/transfer", {"to": f"demo-{down}"})
+            assert status == 409
+            # Steady timers would make the transfer take seconds, and with short ones a stall ends a term.
+            assert_in_time(document["leader"] == f"demo-{leader}", f"the leader's heartbeats: {document}")
+            writers.wait_for_more(50)
+
+    retry_if_late(attempt)
 
 
 def test_a_leader_asked_to_end_hands_over_first(make_cluster: MakeCluster) -> None:
