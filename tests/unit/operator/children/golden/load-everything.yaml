@@ -124,6 +124,9 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
     controller: true
     blockOwnerDeletion: false
+  annotations:
+    traffic.sidecar.istio.io/excludeInboundPorts: '8089'
+    config.linkerd.io/skip-inbound-ports: '8089'
 spec:
   restartPolicy: Never
   terminationGracePeriodSeconds: 5
