@@ -25,6 +25,7 @@ async def test_this_python_takes_the_size_of_tls_buffers(monkeypatch: pytest.Mon
     monkeypatch.setattr(SSLProtocol, "max_size", SSLProtocol.max_size)  # Restores it afterwards.
     main._shrink_tls_buffers()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
     protocol = SSLProtocol(asyncio.get_running_loop(), asyncio.Protocol(), context, None)  # type: ignore[arg-type]
     assert len(protocol.get_buffer(-1)) == main.TLS_BUFFER_BYTES
 

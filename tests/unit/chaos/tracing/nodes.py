@@ -60,6 +60,8 @@ class Program:
         return ast.literal_eval(self.process.stdout.readline().decode())
 
     def import_moments(self) -> None:
+        packages = str(Path(moments.__file__).parents[2])  # The program runs without `site`.
+        self(f"__import__('sys').path.append({packages!r})")
         self(f"exec(open({moments.__file__!r}).read())")
 
     def crash(self) -> None:

@@ -3,6 +3,7 @@
 The members of the first release are that release: its code, out of the repository's history.
 """
 
+import os
 import signal
 import subprocess
 from collections.abc import Callable, Iterator
@@ -23,6 +24,8 @@ RELEASE = "4c9ffff"
 @pytest.fixture
 def released(tmp_path: Path) -> Iterator[ForkServer]:
     """Starts members that run the released code."""
+    if not hasattr(os, "RWF_DSYNC"):
+        pytest.skip("the first release's members cannot write their log with this build of Python")
     archive = subprocess.run(
         ["git", "archive", RELEASE, "workloads"], cwd=ROOT, capture_output=True, check=False
     )
