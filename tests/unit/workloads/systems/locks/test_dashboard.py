@@ -83,6 +83,7 @@ def test_the_dashboard_counts_each_call_once_and_refuses_to_steer(tmp_path: Path
             assert not answer["success"]
             assert answer["message"].endswith("kubectl -n lab delete lockcomparison locks")
         assert answer["message"] in page.get("/").text
+        assert page.get("/stats/reset").status_code == 409
 
         def worker_states(statistics: Any) -> list[str]:
             return [worker["state"] for worker in statistics["workers"]]

@@ -38,10 +38,11 @@ from faultlab.systems.locks.dashboard.master import ObservingMaster
 log = logging.getLogger("faultlab.lock_dashboard")
 
 _PHASES: Final[dict[str, LoadPhase]] = {STATE_RUNNING: "running", STATE_STOPPED: "finished"}
-_CONTROLS: Final = frozenset({"/swarm", "/stop", "/user"})
-# Locust's Stop button cannot show a refusal, so the page hides every button but Reset, and says why.
+_CONTROLS: Final = frozenset({"/swarm", "/stop", "/user", "/stats/reset"})
+"""A reset is refused too, because the tables that a run keeps must agree with its history."""
+# Locust's Stop button cannot show a refusal, so the page hides the buttons, and says why.
 _NOTICE: Final = (
-    "<style>header .MuiButton-contained:not(.MuiButton-colorWarning) {{ display: none }}</style>"
+    "<style>header .MuiButton-contained {{ display: none }}</style>"
     '<p role="note" style="margin: 0; padding: 6px 24px; font-size: 14px">{}</p>'
 )
 
