@@ -211,6 +211,10 @@ def _number_at_most(entry: ExpectEntry, stated: Sequence[Measurement]) -> CheckR
     missing = [each.explanation for each in stated if each.number is None]
     if missing and greatest <= at_most:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {missing[0]}")
-    compared = f"{greatest:.2f}: {worst.explanation}; at most {limit} expected"
+    # Rounding must not make an excess look like the limit itself.
+    digits = 2
+    while round(greatest, digits) <= at_most < greatest:
+        digits += 1
+    compared = f"{greatest:.{digits}f}: {worst.explanation}; at most {limit} expected"
     record = CheckRecord(name, "pass" if greatest <= at_most else "fail", 0, 0.0, compared)
     return msgspec.structs.replace(record, damage=worst.damage, figures=worst.figures)

@@ -12,7 +12,10 @@ from faultlab.contract.run import RunEvent
 from faultlab.contract.sharding import Handover, LoadPicture
 from faultlab.history.operations import Operation
 from faultlab_operator.judge.declared import NUMBERS, declaration
+from faultlab_operator.judge.expectations import _number_at_most
+from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
+from faultlab_operator.systems.checks import Measurement
 from faultlab_operator.systems.contract import SystemRun
 
 SYSTEM = SYSTEMS["ShardedStore"]
@@ -282,3 +285,10 @@ def test_a_run_reports_how_the_load_lay_before_and_after_and_what_was_done() -> 
     assert idle.story == (
         "Each shard has its own leader; the directory leader keeps the map of shards and directs moves.",
     )
+
+
+@pytest.mark.parametrize(("share", "shown"), [(0.053, "0.053"), (0.0504, "0.0504"), (0.2, "0.20")])
+def test_a_number_beyond_its_bound_is_not_rounded_down_to_the_bound(share: float, shown: str) -> None:
+    record = _number_at_most(ExpectEntry(check="refused", at_most="0.05"), [Measurement(share, "measured")])
+    assert record.result == "fail"
+    assert record.message.startswith(f"{shown}:")
