@@ -12,6 +12,8 @@ from side_by_side.lock_contention import jain
 from side_by_side.prober import Prober, Success
 from side_by_side.processes import file_system, free_ports
 
+from tests.support.platforms import needs_linux
+
 REDIS = """\r                                                    \r====== SET key:__rand_int__ aaaa ======
   50000 requests completed in 0.92 seconds
   multi-thread: no
@@ -128,6 +130,7 @@ def test_a_gap_reaches_from_the_last_write_before_to_the_first_after() -> None:
     assert prober.longest_gap_s(1.085) == pytest.approx(0.01)
 
 
+@needs_linux
 def test_ports_are_free_and_all_different_and_a_file_system_has_a_name(tmp_path: Path) -> None:
     assert len(set(free_ports(9))) == 9
     assert file_system(Path("/proc")) == "proc"

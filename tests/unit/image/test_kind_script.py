@@ -19,6 +19,7 @@ from faultlab_cli.doctor.programs import program_checks
 
 from tests.support import ROOT
 from tests.support.free_ports import free_port
+from tests.support.platforms import needs_linux
 
 TOOLS = ("docker", "kind", "kubectl", "helm")
 NEEDED = (
@@ -239,6 +240,7 @@ def test_a_taken_port_is_reported_before_anything_is_made(bench: Bench, variable
     assert not bench.calls("kind create")
 
 
+@needs_linux
 def test_every_missing_program_is_named_with_the_doctors_command(bench: Bench) -> None:
     for name in TOOLS:
         (bench.bin / name).unlink()

@@ -20,6 +20,7 @@ from faultlab import __version__
 from faultlab_operator.core.settings import Settings
 
 from tests.support.free_ports import free_ports
+from tests.support.platforms import needs_linux
 from tests.support.polling import MAX_WAIT_S, until
 from tests.unit.operator.lab import NAMESPACE, TOKEN, find, resource_of, serving
 
@@ -172,6 +173,7 @@ async def test_it_ends_when_another_operator_has_taken_the_lock(own_operator: Pr
     assert lease["spec"]["holderIdentity"] == "somebody else"
 
 
+@needs_linux
 @in_the_modules_loop
 async def test_at_rest_it_is_small_and_quiet(operator: Process) -> None:
     samples: list[tuple[float, float]] = []

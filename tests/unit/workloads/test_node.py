@@ -7,11 +7,14 @@ import pytest
 
 from faultlab import node
 
+from tests.support.platforms import needs_linux
+
 
 def test_the_released_subcommands_are_in_the_table():
     assert {"raft", "paxos", "guard", "shards", "lockers"} <= node.PROGRAMS.keys()
 
 
+@needs_linux
 @pytest.mark.parametrize(("command", "package"), [("paxos", "paxos"), ("guard", "locks.critical_section")])
 def test_a_hosted_subcommand_runs_the_system_of_its_package(command, package, tmp_path, monkeypatch):
     config = tmp_path / "config.json"

@@ -18,6 +18,7 @@ from faultlab_cli.lock import supervisor
 from faultlab_cli.lock.supervisor import Abort, JobResult, Renewed, Signalled, supervise
 
 from tests.support.concurrently import concurrently
+from tests.support.platforms import needs_linux
 from tests.support.polling import wait_until
 from tests.unit.workloads.locks.servers import free_port, redis
 
@@ -148,6 +149,7 @@ print(len(children(psutil.Process(), True)), len(missed))
 """
 
 
+@needs_linux
 def test_a_worker_whose_parent_dies_while_it_is_looked_for_is_killed() -> None:
     command = [sys.executable, "-c", PARENT_DIES_DURING_THE_SEARCH]
     worker, left, missed = map(int, subprocess.check_output(command, timeout=60).split())

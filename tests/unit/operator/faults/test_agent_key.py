@@ -18,6 +18,7 @@ from faultlab_operator.kube.agent_key import REREAD_S, SECRET, AgentKey
 from faultlab_operator.kube.shared_key import RANDOM_BYTES
 
 from tests.support.fake_clocks import ManualClock
+from tests.support.platforms import needs_linux
 from tests.unit.operator.lab import NAMESPACE, client, serving
 
 NODE_ADDRESS = "127.77.0.9"
@@ -155,6 +156,7 @@ async def agents(api: Any) -> AsyncIterator[tuple[Agents, AgentKey, ManualClock]
         yield Agents(cache, http, NAMESPACE, key), key, clock
 
 
+@needs_linux
 async def test_an_agent_with_a_newer_key_is_asked_again_with_it(api: Any, agent: Any, agents: Any) -> None:
     registry, _ = api
     asker, _, clock = agents
@@ -167,6 +169,7 @@ async def test_an_agent_with_a_newer_key_is_asked_again_with_it(api: Any, agent:
     assert agent.asked == 3
 
 
+@needs_linux
 async def test_an_agent_with_another_key_than_the_secret_is_named(agent: Any, agents: Any) -> None:
     asker, _, clock = agents
     agent.key = "nobody-knows-this-one"
@@ -176,6 +179,7 @@ async def test_an_agent_with_another_key_than_the_secret_is_named(agent: Any, ag
     assert agent.asked == 1, "the Secret says nothing new"
 
 
+@needs_linux
 async def test_an_operator_that_does_not_lead_asks_no_agent(agent: Any, agents: Any) -> None:
     asker, key, _ = agents
     agent.key = key.value

@@ -20,6 +20,7 @@ from faultlab_operator.systems.existing.resp import ask
 from faultlab_operator.systems.existing.selection import ExternalPod
 from faultlab_operator.systems.existing.server_status import Login, ServerStatus
 
+from tests.support.platforms import needs_linux
 from tests.support.polling import MAX_WAIT_S
 from tests.unit.operator.systems.existing.stores import Stores, free_port, stores_in
 
@@ -209,6 +210,7 @@ async def test_what_speaks_something_else_is_named_with_what_to_write(
         await make_poller(http, "redis", port).knock(external)
 
 
+@needs_linux
 async def test_http_and_tls_are_recognised(http: aiohttp.ClientSession, tmp_path: Path) -> None:
     async def answer(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
