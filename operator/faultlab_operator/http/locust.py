@@ -39,8 +39,9 @@ _HOP_BY_HOP: Final = frozenset(
         "trailer", "transfer-encoding", "upgrade",
     }
 )  # fmt: skip
-_NOT_SENT: Final = _HOP_BY_HOP | {"host", "authorization", "cookie", "content-length", "expect"}
-"""Cookies of a localhost are those of everything on it: they are none of the pod's business."""
+_NOT_SENT: Final = _HOP_BY_HOP | {"host", "origin", "authorization", "cookie", "content-length", "expect"}
+"""Cookies of a localhost are those of everything on it: they are none of the pod's business. The operator has
+checked Origin against its own host. Locust would compare it with the pod's address, and refuse."""
 _NOT_RETURNED: Final = _HOP_BY_HOP | {"set-cookie", "set-cookie2"}
 COMPONENT_LABEL: Final = "app.kubernetes.io/component"
 _FRAMES: Final = "frame-ancestors 'none'"

@@ -123,6 +123,13 @@ async def test_path_query_and_body_arrive_as_they_were_sent(
     assert (head.status, pod.asked[2][0]) == (200, "HEAD")
 
 
+async def test_the_pod_gets_no_origin_which_locust_would_take_for_another_site(lab, loads, pod) -> None:
+    put_load(lab, "demo", POD_ADDRESS)
+    assert await posted(loads, Host="localhost:8089", Origin="http://localhost:8089") == 200
+    _, _, headers, _ = pod.asked[-1]
+    assert "origin" not in headers
+
+
 async def test_hop_headers_and_secrets_end_at_the_proxy(
     lab: Lab, loads: aiohttp.ClientSession, pod: FakeLocust
 ) -> None:

@@ -18,6 +18,7 @@ _WITH_A_VARIABLE: Final = (
     "locustfile", "host", "users", "spawn-rate", "run-time", "stop-timeout", "exit-code-on-error",
     "headless", "headful", "autostart", "autoquit", "legacy-ui", "build-path", "tls-cert", "tls-key",
     "web-host", "web-host-display-name", "web-port", "web-auth", "web-login", "web-base-path",
+    "web-allowed-hosts",
     "processes", "master-bind-host", "master-bind-port", "expect-workers", "expect-workers-max-wait",
     "csv", "csv-full-history", "html", "print-stats", "only-summary", "reset-stats",
     "logfile", "skip-log-setup",

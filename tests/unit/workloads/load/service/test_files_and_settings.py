@@ -124,6 +124,7 @@ def test_locust_reads_a_conf_alike_and_has_no_setting_that_was_not_decided() -> 
     assert {**ours, "f": ["x", "y"]} == {name.removeprefix("--"): value for name, value in theirs.items()}
     users = {"tags", "exclude-tags", "config-users", "equal-weights", "loglevel", "profile", "otel"}
     assert options.keys() - LAB_SETTINGS == users
+    options.setdefault("web-allowed-hosts", "LOCUST_WEB_ALLOWED_HOSTS")  # New in Locust 2.49.
     assert {options[name]: name for name in options.keys() - users if options[name]} == LAB_VARIABLES
 
 
