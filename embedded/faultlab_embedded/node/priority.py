@@ -18,7 +18,7 @@ from faultlab_embedded.node.static import MIRROR
 ORDINARY_NICENESS: Final = 7
 """About a fifth of the normal weight. More would let the machine's other programs starve the pods."""
 MAX_UNCROWDED_CONTAINERS: Final = 8
-"""So few ordinary containers leave the critical ones enough CPU at equal weights."""
+"""Up to this many ordinary containers, the critical containers get enough CPU at equal weights."""
 _CRITICAL_CLASSES: Final = ("system-node-critical", "system-cluster-critical")
 _RETRY_S: Final = 0.05
 _MAX_RETRIES: Final = 1200

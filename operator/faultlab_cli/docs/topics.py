@@ -178,7 +178,7 @@ def _sections_with_words(topic: str, pages: Sequence[Page]) -> list[Place]:
 
 
 def _mentions(topic: str, pages: Sequence[Page]) -> list[Place]:
-    """Of each page the section that says it most often. Guides come first, by how often they say it."""
+    """Returns each page's section that mentions the topic most. Guides come first, by their mentions."""
     phrase = r"[\s-]+".join(map(re.escape, re.split(r"[\s-]+", topic)))
     mention = re.compile(rf"(?<!\w){phrase}s?(?!\w)", re.IGNORECASE)
     scored = []

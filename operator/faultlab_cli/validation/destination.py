@@ -17,7 +17,7 @@ from faultlab_cli.validation.schemas import API_VERSION, Schemas, bundled_schema
 
 @dataclass(frozen=True)
 class Destination:
-    """By default a simulation, or an embedded world that has never run."""
+    """Where a manifest is going. The default is a simulation, or an embedded world that has never run."""
 
     connect: Callable[[], Kube] | None = None
     """Raises CliError if the cluster is not running. It is called only if there is a question for it."""

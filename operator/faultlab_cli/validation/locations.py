@@ -57,7 +57,7 @@ def _options_behind(mistake: Mistake, options: Mapping[FieldPath, str]) -> list[
 
 
 def _line_of_mistake(manifest: Manifest, mistake: Mistake) -> int | None:
-    """For a rule, the line of the innermost field around all the written fields that the rule reads."""
+    """Returns the mistake's line. A broken rule gets the innermost field around the fields that it reads."""
     written = [path for path in mistake.inputs if _find(manifest, path)[1]]
     common = written[0] if written else mistake.path
     while not all(starts_with(path, common) for path in written):

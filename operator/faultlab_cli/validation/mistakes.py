@@ -28,9 +28,9 @@ class Mistake:
     message: str
     cause: Cause = Cause.WRONG_VALUE
     meant: FieldPath | None = None
-    """For an unknown field, the field that was probably meant."""
+    """The field that was probably meant, if the mistake is an unknown field."""
     inputs: tuple[FieldPath, ...] = ()
-    """For a broken rule, the fields that the rule reads."""
+    """The fields that the rule reads, if the mistake is a broken rule."""
 
     def __str__(self) -> str:
         return f"{format_path(self.path)}: {self.message}" if self.path else self.message

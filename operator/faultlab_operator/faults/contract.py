@@ -245,7 +245,7 @@ class FaultKind(NamedTuple, Generic[FaultT]):
     yet, and the last argument is the lease in ms. Raises Refusal and NotYet."""
     variants: tuple[Variant[FaultT], ...] = ()
     probes_links: bool = False
-    """Its proof sends datagrams between pods, so `preflight` checks that the network delivers them."""
+    """Whether the fault's proof sends datagrams between pods. If so, `preflight` checks that they arrive."""
 
     def capabilities_for(self, fault: FaultT) -> list[str]:
         """Returns all capabilities that a node needs for this fault."""

@@ -94,7 +94,7 @@ class LoadSeen:
     late_ms: float = DEFAULT_PROFILE.late_ms
     """From the `LoadProfile` of the system under load."""
     min_operations_per_fault: int = DEFAULT_PROFILE.min_operations_per_fault
-    """From the same profile."""
+    """See `LoadProfile.min_operations_per_fault`."""
     defers_writes: bool = False
     """See `LoadProfile.defers_writes`."""
     of_requests: bool = False

@@ -126,7 +126,7 @@ class Check(Generic[ByT]):
     details: str = ""
     """Sentences for the reference, where the question leaves something open, such as the unit of a bound."""
     measures: str = ""
-    """For a check with a bound, the quantity that is compared with it: `the number of voting members`."""
+    """The quantity that is compared with the check's bound, such as `the number of voting members`."""
 
     def __post_init__(self) -> None:
         if missing := [word for word in ("name", "question", "held", "violated") if not getattr(self, word)]:

@@ -48,7 +48,7 @@ EVIDENCE: Final = "Evidence"
 HOLDERS: Final = "holders"
 """In the guard's status, beside each lock's counts: the token of each hold inside with a valid lease."""
 LEASES: Final = "leasesLeftMs"
-"""In the guard's status, beside HOLDERS: the time left on the lease of each of those holds."""
+"""The key of the guard's status that has the time left on each current holder's lease."""
 
 
 def owner_of(hold: str) -> tuple[str, int]:

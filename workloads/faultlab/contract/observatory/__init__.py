@@ -329,7 +329,7 @@ class Hold(Document, frozen=True):
     lease_left_ms: int | None = None
     """Live only: the time left on the lease at the `atMs` of its `Holds`."""
     acquired_ms: int | None = None
-    """In a replay only: when the client got the lock. A history does not record the lease's renewals."""
+    """When the client got the lock. Only a replay has it, as a history does not record renewals."""
 
 
 class Holds(Document, frozen=True, tag="holds", tag_field="type"):
