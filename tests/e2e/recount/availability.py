@@ -1,14 +1,18 @@
 """Gaps between writes, failures on each side of a fault, and the load that the machine managed."""
 
 import re
+from collections.abc import Iterator
 from statistics import median
 
 from .data import without_lost
 from .faults import periods
 from .files import Call, Run
+from .records import on_history_clock
 from .rules import Values, length, listed, moment, rule
 
 SECOND = 10**9
+UNITS = {"ms": 10**6, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}
+DURATION_PART = r"([\d.]+)(ms|s|m|h)"
 
 
 def longest_gap(calls: list[Call], start: int, end: int) -> tuple[int, int]:
@@ -63,9 +67,18 @@ def _due(call: Call) -> int:
     return int(min(call.start, call.invoke.get("intended", call.start)))
 
 
+def _changes_due(run: Run) -> Iterator[int]:
+    """Yields the times at which the scenario was to change its systems."""
+    for change in run.record["spec"].get("changes") or ():
+        timeline = next(phase for phase in run.record["phases"] if phase["name"] == "Fault")
+        delay = sum(float(number) * UNITS[unit] for number, unit in re.findall(DURATION_PART, change["at"]))
+        yield on_history_clock(run, timeline["startedAt"]) + round(delay)
+
+
 def baseline(run: Run) -> tuple[int, int]:
-    """The last five seconds before the first fault, but from a second after the load was lowered."""
+    """The five seconds before the first fault or change, but from a second after the load was lowered."""
     end = run.faults[0].start if run.faults else ([c for c in run.calls if c.is_write] or run.calls)[-1].start
+    end = min([end, *_changes_due(run)])
     changes = [line["value"] for line in run.history if (line["process"], line["f"]) == ("nemesis", "load")]
     settled = [change["timeNs"] + SECOND for change in changes if change.get("by") == "lab"]
     start = max(run.calls[0].start, end - 5 * SECOND, *(each for each in settled if each + SECOND <= end))
