@@ -353,7 +353,9 @@ def test_refused_namespaces_are_explained(tmp_path: Path) -> None:
     ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     message = " ".join(ended.stderr.split())
     assert "refuses the namespaces" in message
-    assert "privileged container" in message, "this root cannot be helped by AppArmor's setting"
+    # The wording depends on whether the tests themselves run in a container.
+    assert "--privileged" in message or "privileged container" in message
+    assert "apparmor" not in message.lower(), "its setting does not apply to root"
     assert "--world simulation" in message
 
 
