@@ -105,6 +105,8 @@ class _Editor:
             message = self._fault_message(event)
         else:
             message = self._load_message(event)
+            if self._phase == "Fault":  # The warm-up's last step can take effect just after its end.
+                yield from self._report_lowered_rate(event)
         if event.type == "Refused" and message in self._last_message:
             return  # The scenario has just given the refusal as its reason for not counting.
         if message:
@@ -164,13 +166,13 @@ class _Editor:
             return "" if has_stalled else f"This machine is busy: the load stood still for {length}."
         return event.message
 
-    def _report_lowered_rate(self, phase_change: RunEvent) -> Iterator[RunEvent]:
+    def _report_lowered_rate(self, event: RunEvent) -> Iterator[RunEvent]:
         """The warm-up lowers the rate in several steps, which get one line when it ends."""
         if self._lowered_rates is not None:
             old, new = map(number, self._lowered_rates)
             self._lowered_rates = None
             message = f"This machine is busy: lowered the load from {old} to {new} operations/s."
-            yield replace(phase_change, type="LoadChanged", message=message)
+            yield replace(event, type="LoadChanged", message=message)
 
 
 def _list(members: Sequence[str]) -> str:

@@ -104,6 +104,14 @@ def test_a_fault_is_announced_once_by_its_effect(
     assert messages(read_run_events(tmp_path)) == [onset, f"Healed: {heal}"]
 
 
+def test_a_rate_that_is_lowered_as_the_warm_up_ends_is_reported_at_once() -> None:
+    lowered = event(2, "load", "LoadChanged", facts=LoadAdjustment("rate", "lab", 600, 480).as_json())
+    assert messages([phase(1, "Fault"), lowered]) == [
+        "Fault",
+        "This machine is busy: lowered the load from 600 to 480 operations/s.",
+    ]
+
+
 def test_a_busy_machine_is_reported_once_and_warnings_are_kept() -> None:
     def changed(second: int, *fields: Any) -> RunEvent:
         return event(second, "load", "LoadChanged", facts=LoadAdjustment(*fields).as_json())
