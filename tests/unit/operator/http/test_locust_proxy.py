@@ -13,8 +13,11 @@ from yarl import URL
 from faultlab.contract.ports import LOCUST_PORT
 from faultlab_operator.http import locust
 
+from tests.support.platforms import needs_linux
 from tests.support.polling import MAX_WAIT_S
 from tests.unit.operator.http.pages_lab import Lab, serving
+
+pytestmark = needs_linux
 
 POD_ADDRESS = "127.77.3.1"
 GONE_ADDRESS = "127.77.3.2"

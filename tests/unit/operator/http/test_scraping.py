@@ -21,9 +21,12 @@ from aiohttp import web
 from faultlab.contract.ports import ADMIN_PORT
 
 from tests.support import ROOT
+from tests.support.platforms import needs_linux
 from tests.support.polling import until
 from tests.unit.operator.http.pages_lab import Lab, serving
 from tests.unit.workloads.load.stores import free_ports
+
+pytestmark = needs_linux
 
 MEMBER, GONE, STRANGER = "127.77.5.1", "127.77.5.2", "127.77.5.3"
 
