@@ -17,14 +17,15 @@ COPY requirements.lock ./
 # here, and a source archive would bring build tools that no lock holds. Byte code is never checked against its
 # source: the root is read-only at run time, and starts are fast. Packages' tests, stubs, sources in C and what kubernetes has
 # for each kind of object, 70 MB of it, are not needed; nor are Pygments' lexers, but for the two of pytest, which Locust
-# imports. etcd3 is pure Python but has no wheel: the locked setuptools builds it.
+# imports. The lists in RECORD serve only to uninstall.
+# etcd3 is pure Python but has no wheel: the locked setuptools builds it.
 RUN python3 -m venv --without-pip /opt/faultlab \
  && PYTHONPATH=/build/backend/lib/python3.11/site-packages \
     python3 -m pip --python /opt/faultlab/bin/python install --only-binary :all: --no-binary etcd3 \
       --no-build-isolation --ignore-installed --require-hashes --no-compile -r requirements.lock \
  && cd /opt/faultlab/lib/python3.11/site-packages \
  && find . -type d -name tests -prune -exec rm -r {} + \
- && rm -r gevent/testing \
+ && rm -r gevent/testing ./*.dist-info/RECORD \
  && find kubernetes -type f -name '*_test.py' -delete \
  && find pygments/lexers -type f ! -name __init__.py ! -name _mapping.py ! -name diff.py ! -name python.py -delete \
  && rm -r kubernetes/client/api kubernetes/aio/client/api \
@@ -51,7 +52,7 @@ COPY operator operator/
 RUN /build/backend/bin/pip wheel --no-deps --no-build-isolation --no-index --wheel-dir /build/wheels . \
  && python3 -m pip --python /opt/faultlab/bin/python install --no-deps --no-index --no-compile \
       --prefix /project/opt/faultlab /build/wheels/faultlab-*.whl \
- && rm /project/opt/faultlab/bin/faultlab \
+ && rm /project/opt/faultlab/bin/faultlab /project/opt/faultlab/lib/python3.11/site-packages/*.dist-info/RECORD \
  && /opt/faultlab/bin/python -m compileall -q -s /project --invalidation-mode unchecked-hash /project \
  && find /project -exec touch -h -d "@${SOURCE_DATE_EPOCH}" {} +
 
