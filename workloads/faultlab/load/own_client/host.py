@@ -181,13 +181,28 @@ class Host:
         words = ""
         with suppress(Exception):
             words = str(error)[:LONGEST_TEXT]
-        if isinstance(error, ModuleNotFoundError):
+        if own and (package := _find_shadowed_package(error, own[-1][0])):
+            advice = f"rename the file, for example to my_{package}.py"
+            words = f"{package}.py hides the package {package}: {advice}"
+        elif isinstance(error, ModuleNotFoundError):
             words += "; in a run, name its package in load.client.requirements, or send it with --include"
         return f"{kind}: {words}".removesuffix(": ")
 
     def _is_own(self, file_name: str) -> bool:
         is_installed = "/site-packages/" in file_name or file_name.startswith(os.path.dirname(__file__))
         return file_name.startswith(f"{self._root}/") and not is_installed
+
+
+def _find_shadowed_package(error: BaseException, file_name: str) -> str | None:
+    """Returns the package's name if the file failed because it imported itself instead of that package."""
+    if isinstance(error, ImportError):
+        name = (error.name or "").partition(".")[0]
+    elif isinstance(error, AttributeError) and inspect.ismodule(error.obj):
+        name = error.obj.__name__
+    else:
+        return None
+    is_self_import = getattr(sys.modules.get(name), "__file__", None) == file_name
+    return name if is_self_import and name == Path(file_name).stem else None
 
 
 async def _outcome(result: Awaitable[Any]) -> tuple[Any, BaseException | None]:
