@@ -21,6 +21,8 @@ def check_known_fields(source: Document) -> None:
     """Conditions are at the top of the spec. Dropping a mistyped one would hit more requests."""
     for name, value in source.items():
         if name not in _FIELDS and value not in (None, "", [], {}):
+            if effect := _suggest_effect(name, source):
+                raise NoEquivalent(f"an HTTPChaos has no field {name}: write {effect}")
             close = difflib.get_close_matches(str(name).lower(), _FIELDS, n=1)
             advice = (
                 f"did you mean {close[0]}?"
@@ -30,6 +32,23 @@ def check_known_fields(source: Document) -> None:
             raise NoEquivalent(
                 f"an HTTPChaos has no field {name}, and without it the fault may hit more requests: {advice}"
             )
+
+
+def _suggest_effect(name: str, source: Document) -> str | None:
+    """Returns Chaos Mesh's syntax for the effect that an unknown field means; None if it means no effect."""
+    match str(name).lower().replace("_", "").replace("-", ""):
+        case "status" | "statuscode" | "httpstatus" | "responsecode" | "errorcode":
+            effect = f"replace: {{code: {source[name]}}}"
+            if source.get("target") != "Response":
+                effect += " with target: Response"
+        case "body" | "responsebody":
+            effect = "replace: {body: BASE64}"
+        case "latency" | "fixeddelay":
+            effect = f"delay: {source[name]}"
+        case _:
+            return None
+    # Chaos Mesh applies no other effect after an abort.
+    return f"{effect}, and remove abort" if source.get("abort") else effect
 
 
 def http_fault(spec: HttpSpec, draft: Draft) -> Document:

@@ -164,3 +164,20 @@ def test_an_invalid_field_is_named(converter: Converter, source: str, field: str
 def test_a_mistyped_condition_does_not_widen_the_fault(field: str, advice: str) -> None:
     with pytest.raises(NoEquivalent, match=advice):
         convert_experiment(manifest(f"{REQUEST}abort: true, {field}"), SYSTEM, Draft())
+
+
+@pytest.mark.parametrize(
+    ("source", "advice"),
+    [
+        (RESPONSE + "abort: true, statusCode: 500", "write replace: {code: 500}, and remove abort"),
+        (RESPONSE + "status_code: 503", "write replace: {code: 503}"),
+        (REQUEST + "status: 429", "write replace: {code: 429} with target: Response"),
+        (RESPONSE + "body: sorry", "write replace: {body: BASE64}"),
+        (REQUEST + "latency: 2s", "write delay: 2s"),
+    ],
+)
+def test_a_misnamed_effect_is_refused_with_its_real_field(source: str, advice: str) -> None:
+    with pytest.raises(NoEquivalent) as refused:
+        convert_experiment(manifest(source), SYSTEM, Draft())
+    assert str(refused.value).endswith(advice)
+    assert "more requests" not in str(refused.value)
