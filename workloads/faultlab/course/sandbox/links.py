@@ -136,11 +136,16 @@ def parse_link(fragment: str) -> Start:
         challenge=challenge,
         safe=safe,
         replay=replay,
-        actions=tuple(actions.split(",")) if actions else (),
+        actions=_split_actions(actions),
         at=None if at is None else parse_number(at, _POSITIONS, "the position"),
     )
     check(start)
     return start
+
+
+def _split_actions(text: str) -> tuple[str, ...]:
+    """Splits at commas, ignoring the extra spaces and commas of a link that was typed by hand."""
+    return tuple(" ".join(action.split()) for action in text.split(",") if action.strip())
 
 
 def _parse_flag(name: str, text: str) -> bool:

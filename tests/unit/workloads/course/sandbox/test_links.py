@@ -51,6 +51,13 @@ def test_a_link_is_spelled_as_it_was_read(fragment: str) -> None:
     assert link(parse_link(fragment)) == fragment
 
 
+@pytest.mark.parametrize(
+    "actions", ["isolate node-0, step", "isolate+node-0,step,", "%20isolate  node-0 ,,step "]
+)
+def test_extra_spaces_and_commas_are_ignored(actions: str) -> None:
+    assert link(parse_link(f"sandbox=raft&do={actions}")) == "#sandbox=raft&do=isolate+node-0,step"
+
+
 def test_a_lesson_gives_settings_as_values() -> None:
     table = {"system": "raft", "settings": {"members": 3, "pre_vote": False}, "actions": ["wait 600"]}
     assert link(msgspec.convert(table, Start)) == "#sandbox=raft&members=3&pre_vote=false&do=wait+600"
