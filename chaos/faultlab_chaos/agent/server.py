@@ -9,7 +9,7 @@ import hmac
 import logging
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, Final, TypeVar
 
@@ -30,6 +30,7 @@ from faultlab_chaos.contract.observation import Observe
 from faultlab_chaos.contract.wire import (
     Capabilities,
     CollectProbes,
+    InjectionsStatus,
     OpenProbes,
     Problem,
     ReadCounters,
@@ -67,6 +68,7 @@ class Agent:
         self._heals_at_end = heals_at_end
         self._keeper = InjectionKeeper(finder)
         self._injection_thread = ThreadPoolExecutor(1, "injections")
+        self._latest_read: Future[InjectionsStatus] | None = None
         self._probe_thread = ThreadPoolExecutor(1, "probes")
         self._probes = Probes(finder, self._probe_thread)
         self._finder = finder
@@ -198,7 +200,12 @@ class Agent:
         return _answer(became)
 
     async def _get_injections(self, _request: web.Request) -> web.Response:
-        return _answer(await self._inject(self._keeper.read))
+        # Every fault polls this route. With one read for each request, a slow node's queue would grow until
+        # no renewal is served in time. A read that has begun cannot be shared, as it may be out of date.
+        read = self._latest_read
+        if read is None or read.running() or read.done():
+            read = self._latest_read = self._injection_thread.submit(self._keeper.read)
+        return _answer(await asyncio.shield(asyncio.wrap_future(read)))
 
     async def _get_leftovers(self, _request: web.Request) -> web.Response:
         return _answer(await self._inject(self._keeper.leftovers))
