@@ -199,12 +199,13 @@ class Holder:
         other.warm()
         return other
 
-    def wait_until_warm(self, deadline: float) -> None:
-        """Blocks until the spare worker has started up, or until that time on the monotonic clock."""
-        if self._spare is not None and self._spare.stdout is not None:
-            ready = select.poll()
-            ready.register(self._spare.stdout, select.POLLIN)
-            ready.poll(max(0.0, deadline - time.monotonic()) * 1000)
+    def wait_until_warm(self, deadline: float) -> bool:
+        """Waits for the spare worker to start up. Returns whether it did so by the monotonic deadline."""
+        if self._spare is None or self._spare.stdout is None:
+            return False
+        ready = select.poll()
+        ready.register(self._spare.stdout, select.POLLIN)
+        return bool(ready.poll(max(0.0, deadline - time.monotonic()) * 1000))
 
     def hold(
         self,
@@ -229,6 +230,9 @@ class Holder:
                 if not worker.gone:  # Else its last lease has just expired.
                     raise
         self.warm()
+        if not self.wait_until_warm(time.monotonic() + self._timeout_s):
+            # The worker is kept for the next attempt, because a new worker would start just as slowly.
+            raise KernelRefused("the container's tracer is still starting")
         assert self._spare is not None
         with _workers_lock:
             worker = _workers.get(container)  # Another thread may have been faster.

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import sys
 import time
-from contextlib import suppress
+from contextlib import closing, suppress
 
 import pytest
 from msgspec.structs import replace
@@ -17,10 +17,12 @@ from faultlab_chaos.contract.wire import (
     ProcessInjection,
     StressInjection,
 )
+from faultlab_chaos.errors import KernelRefused
 from faultlab_chaos.injectors.clock import placement
 from faultlab_chaos.injectors.process.injector import ProcessInjector
 from faultlab_chaos.injectors.subject import TIMEOUT_S
 from faultlab_chaos.linux_calls import pidfd_open, pidfd_send_signal
+from faultlab_chaos.tracing import holds
 from faultlab_chaos.tracing.architectures import NATIVE
 from faultlab_chaos.tracing.processes import tree_of
 
@@ -152,3 +154,19 @@ def test_random_overlaps_act_exactly_and_leak_nothing(node: Node, program: Progr
     node.apply()
     assert len(os.listdir("/proc/self/fd")) <= descriptors
     assert set(tree_of(os.getpid())) <= children
+
+
+def test_a_worker_that_is_slow_to_start_is_kept_for_the_next_attempt(program, monkeypatch):
+    start_worker, workers = holds._start, []
+
+    def record_start():
+        workers.append(start_worker())
+        return workers[-1]
+
+    monkeypatch.setattr(holds, "_start", record_start)
+    monkeypatch.setattr(holds, "_WORKER", "import signal; signal.pause()")
+    with closing(holds.Holder(0.01)) as holder:
+        for _ in range(2):
+            with pytest.raises(KernelRefused):
+                holder.hold(program.container, LEASE_MS)
+        assert [worker.poll() for worker in workers] == [None]
