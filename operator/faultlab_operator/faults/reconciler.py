@@ -59,8 +59,11 @@ SELECT_WINDOW_S = 30.0
 """How long a fault waits for its system, its leader; then it counts as refused, and a run ends."""
 TRY_AGAIN_S = 1.0
 """The interval at which a refused fault is tried again."""
-INJECT_WINDOW_S = 5.0
-"""How long agents may take to confirm; then the fault is given up and undone."""
+INJECT_WINDOW_S = 15.0
+"""How long agents may take to confirm a fault, before it is given up and undone.
+
+Each attempt gets less than a second, so that the agent renews other leases in time. A busy node needs many.
+"""
 PROVE_WINDOW_S = 3.0
 """How long probes are repeated at once; then EffectObserved is False and they go on each second."""
 VERIFY_WINDOW_S = 10.0

@@ -23,9 +23,6 @@ FAULT: Final = FaultKind(
     measure=measure,
     makes=label,
     verb_for=verb_for,
-    # A tracer gets less than a second to attach to all threads, so that its agent renews other leases in
-    # time. On a busy node, a JVM needs several such attempts.
-    start_up_s=10.0,
     gestures=(
         UiAction("slowDisk", "Slow disk", "member", lambda member: _spec([member], slow="200ms")),
         UiAction("fullDisk", "Full disk", "member", lambda member: _spec([member], full=True)),

@@ -180,7 +180,7 @@ async def test_relays_may_take_longer_to_start_than_other_injections(loop_clock:
     lab.agents.starting = True
     key = await applied(lab)
     async with driven(lab, key):
-        await until(lambda: loop_clock.elapsed_s > 2 * INJECT_WINDOW_S, within_s=60)
+        await until(lambda: loop_clock.elapsed_s > INJECT_WINDOW_S + 5, within_s=60)
         lab.agents.starting = False
         await until(lambda: lab.status(key)["state"] == "Active")
 
