@@ -9,7 +9,8 @@
 
 The lab makes one instance for each user, and calls one of its methods at a time. Each method may be `def` or
 `async def`. Returning means that the operation happened. An exception means that nobody knows, unless
-`failed` says otherwise. Keys are strings, and values are integers of up to 53 bits.
+`failed` says otherwise. A failed `assert` in your own files fails the run.
+Keys are strings, and values are integers of up to 53 bits.
 """
 
 from abc import ABC, abstractmethod

@@ -19,6 +19,7 @@ from faultlab_operator.judge.expectations import check_expectations, is_proof
 from faultlab_operator.judge.http_faults import relay_doubts
 from faultlab_operator.judge.linearizability import Checker
 from faultlab_operator.judge.measurements import Measurements
+from faultlab_operator.judge.own_client.assertions import check_client_assertions
 from faultlab_operator.judge.power_failures import unfollowed_writes
 from faultlab_operator.judge.replaced_pods import unrecovered
 from faultlab_operator.judge.starvation import busy_machine_doubts
@@ -59,7 +60,7 @@ def decide(measured: Measurements, subject: Subject, checker: Checker, deadline:
         *subject.doubts(),
         *unready_doubts(record, subject.unready),
     )
-    audits = check_audits(measured, subject.steady_state, doubts)
+    audits = check_audits(measured, subject.steady_state, doubts) + check_client_assertions(measured.run)
     findings = Findings(measured, subject.times, subject.steady_state, checker, deadline, audits)
     checks = check_expectations(_expectations(record), findings)
     if not any(check.check == AUDIT.name for check in checks):

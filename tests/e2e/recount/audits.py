@@ -12,4 +12,7 @@ def without_quotations(run: Run, sentence: str) -> str:
             sentence = re.sub(rf"{re.escape(audit['file'])}:{audit['line']}\b", "", sentence)
             if audit["outcome"] in ("failed", "swallowed", "abandoned", "alwaysTrue"):
                 sentence = sentence.replace(audit["message"].removesuffix("."), "")
+    for line in run.history:
+        if line["f"] == "failed-assertion":
+            sentence = sentence.replace(line["value"]["message"].removesuffix("."), "")
     return sentence

@@ -10,8 +10,8 @@
 | | poll | a log | `{key: offset}` | `{key: [[offset, value], ...]}` |
 
 The histories of `register` and `list-append` are those of the lab's own clients. The process `nemesis` adds
-a `ClientTrouble` under the `f` TROUBLE, a `Miss` of an unsent file under MISS, and the `FinalReads` under
-FINAL_READS.
+a `ClientTrouble` under the `f` TROUBLE, a `Miss` of an unsent file under MISS, a `FailedAssertion` under
+ASSERTION, and the `FinalReads` under FINAL_READS.
 """
 
 from collections.abc import Mapping
@@ -79,6 +79,7 @@ class SetRead(TypedDict):
 
 TROUBLE: Final = "client"
 MISS: Final = "missed-file"
+ASSERTION: Final = "failed-assertion"
 FINAL_READS: Final = "finalReads"
 
 
@@ -87,6 +88,20 @@ class ClientTrouble(msgspec.Struct, frozen=True):
 
     what: Literal["mistake", "restart"]
     message: str
+
+
+class FailedAssertion(msgspec.Struct, frozen=True, rename="camel"):
+    """One failure of an assertion in the client's own files. Its texts are masked."""
+
+    method: str
+    """The method that the lab had called."""
+    place: str
+    """`client.py, line 12`."""
+    message: str
+    error: str
+    """The error with which the history records the call, if that was an operation."""
+    is_last_recorded: bool = False
+    """Whether the load process has reached its limit, and leaves later failures out."""
 
 
 class FinalReads(msgspec.Struct, frozen=True, rename="camel"):

@@ -12,7 +12,15 @@ from typing import Final, NamedTuple
 import msgspec
 
 from faultlab.contract.locustfile.left_behind import Miss
-from faultlab.contract.own_client import FINAL_READS, MISS, TROUBLE, ClientTrouble, FinalReads
+from faultlab.contract.own_client import (
+    ASSERTION,
+    FINAL_READS,
+    MISS,
+    TROUBLE,
+    ClientTrouble,
+    FailedAssertion,
+    FinalReads,
+)
 from faultlab.history.events import Event
 from faultlab.history.operations import NEMESIS, Operation
 from faultlab.history.table import StoredHistory, between
@@ -32,10 +40,12 @@ class Notes(NamedTuple):
     """None if the load did not get that far."""
     misses: Sequence[Miss] = ()
     """The files that the client asked for, and that were not sent."""
+    assertions: Sequence[tuple[int, FailedAssertion]] = ()
+    """The client's failed assertions, each after its time in nanoseconds."""
 
 
 def notes_in(history: Iterable[Event]) -> Notes:
-    troubles, final_reads, misses = [], None, []
+    troubles, final_reads, misses, assertions = [], None, [], []
     for event in history.nemesis if isinstance(history, StoredHistory) else history:
         if event.process == NEMESIS and event.f == TROUBLE:
             troubles.append(msgspec.convert(event.value, ClientTrouble))
@@ -43,7 +53,9 @@ def notes_in(history: Iterable[Event]) -> Notes:
             final_reads = msgspec.convert(event.value, FinalReads)
         elif event.process == NEMESIS and event.f == MISS:
             misses.append(msgspec.convert(event.value, Miss))
-    return Notes(troubles, final_reads, misses)
+        elif event.process == NEMESIS and event.f == ASSERTION:
+            assertions.append((event.time, msgspec.convert(event.value, FailedAssertion)))
+    return Notes(troubles, final_reads, misses, assertions)
 
 
 def last_answers(operations: Sequence[Operation], final_reads: FinalReads) -> list[Operation]:

@@ -19,7 +19,7 @@ def client_doubts(run: RecordedRun) -> Iterator[Reason]:
     """Yields nothing for the lab's own clients."""
     if run.contents is None or failed_to_start(run.record):
         return
-    troubles, final_reads, misses = run.client_notes
+    troubles, final_reads, misses, assertions = run.client_notes
     for miss in misses:
         yield doubts.MISSING_FILES.about(miss=describe_miss(miss))
     if mistake := next((each for each in troubles if each.what == "mistake"), None):
@@ -29,7 +29,8 @@ def client_doubts(run: RecordedRun) -> Iterator[Reason]:
     if write := run.contents.refuted:
         why = "it returned False" if write.error == UNEQUAL else f"of {write.error}"
         yield doubts.FAILED_WRITE_READ.about(f=write.f, time=seconds(write.start), why=why)
-    if final_reads is not None and not last_answers(run.operations, final_reads):
+    # An assertion may have rejected the answers, and then more time would not help.
+    if final_reads is not None and not assertions and not last_answers(run.operations, final_reads):
         yield doubts.FINAL_READS_UNANSWERED.about()
 
 

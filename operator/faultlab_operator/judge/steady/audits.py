@@ -122,7 +122,7 @@ def _check(name: str, audits: Sequence[Audit], obstacle: str) -> CheckRecord:
 
 def _why_undecided(audit: Audit) -> str:
     """Empty for an audit that passed or failed."""
-    text = _one_line(audit.message)
+    text = make_one_line(audit.message)
     match audit.outcome:
         case "unanswered":
             return f"it could not read the service, which may still have been down ({text})"
@@ -143,7 +143,7 @@ def _why_undecided(audit: Audit) -> str:
 
 def _messages(failed: Sequence[Audit]) -> str:
     """Each worker knows only its own users, so their messages may differ, and all of them count."""
-    messages = list(dict.fromkeys(_one_line(audit.message).removesuffix(".") for audit in failed))
+    messages = list(dict.fromkeys(make_one_line(audit.message).removesuffix(".") for audit in failed))
     return "; ".join(messages[:MOST_MESSAGES])
 
 
@@ -197,6 +197,6 @@ def _is_unserved(request: Request) -> bool:
     return request.failed and (request.hung or status is None or status >= 500)
 
 
-def _one_line(text: str) -> str:
+def make_one_line(text: str) -> str:
     """Like `printable`, but the load has already limited the length of a message."""
     return "".join(letter if letter.isprintable() else " " for letter in text)

@@ -93,9 +93,10 @@ _DECLARED: Final = (
 STEADY: Final[Mapping[str, Check[Bounded]]] = {check.name: check for check in _DECLARED}
 AUDIT: Final = Check(
     name="audit",
-    question="Did the assertions of the Locust file's listener hold when the load had ended?",
-    details="Every audit of a Locust file is checked, also if `expect` does not name it. Named there, it "
-    "stands for all of them, and is unknown if none ran.",
+    question="Did your own assertions hold?",
+    details="Every audit of a Locust file is checked when the load has ended, also if `expect` does not name "
+    "it. Named there, it stands for all of them, and is unknown if none ran. A failed `assert` in your own "
+    "client is reported as this check too, without an entry in `expect`.",
     held="the audit passed",
     violated="the audit failed",
     anomaly="auditFailed",

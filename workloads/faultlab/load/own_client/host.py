@@ -11,6 +11,7 @@ Messages are lines of JSON. A request is `[method, arguments, timeout in seconds
 | `["ok", result]` | it returned |
 | `["failed", text]` | it raised an error for which `failed` is true |
 | `["unknown", text]` | it raised another |
+| `["assertion", [place, message, text]]` | its own assertion failed, and nobody knows the outcome |
 | `["mistake", text]` | the client is wrong, and nobody knows the outcome |
 
 The client's requirements may bring any package in another version. So the only one that this process imports
@@ -36,6 +37,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from faultlab.load.own_client.results import LONGEST_TEXT, Mistake, checked
+from faultlab.load.service.assertions import failed_assertion
 
 CLOSE_TIMEOUT_S: Final = 5.0
 LAST_CLOSE_S: Final = 2.0
@@ -151,11 +153,13 @@ class Host:
             raise error
         return value
 
-    def _classify(self, client: Any, method: str, error: BaseException, timeout_s: float) -> tuple[str, str]:
+    def _classify(self, client: Any, method: str, error: BaseException, timeout_s: float) -> tuple[str, Any]:
         if isinstance(error, Mistake):
             return "mistake", str(error)
         if isinstance(error, _Late):
             return "unknown", f"{method} did not return within {timeout_s:g} s"
+        if assertion := self._find_assertion(method, error):
+            return "assertion", assertion
         text = self._describe(method, error)
         if isinstance(error, NameError | ImportError):  # No state of the store leads to these.
             return "mistake", text
@@ -167,21 +171,39 @@ class Host:
                 self._describe("failed", other)
         return "unknown", text
 
-    def _describe(self, during: str, error: BaseException) -> str:
-        """Names the error and its innermost line in the user's files. Logs the first traceback of a kind."""
+    def _find_assertion(self, method: str, error: BaseException) -> tuple[str, str, str] | None:
+        """Returns the place, message and description of the user's failed assertion, if this is one."""
+        if isinstance(error, BaseExceptionGroup):
+            for inner_error in error.exceptions:
+                if assertion := self._find_assertion(method, inner_error):
+                    return assertion
+        code = failed_assertion(error, self._is_own)
+        if code is None:
+            return None
+        _, place = self._locate(error)
+        return place, _get_message(error) or f"`{code}` failed", self._describe(method, error)
+
+    def _locate(self, error: BaseException) -> tuple[str, str]:
+        """Returns the path and the place of the error's innermost line in the user's files, or empty ones."""
         frames = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]
         if isinstance(error, SyntaxError):
             frames.append((error.filename or "", error.lineno or 0))
         own = [(name, line) for name, line in frames if self._is_own(name)]
-        where = f" ({os.path.relpath(own[-1][0], self._file.parent)}, line {own[-1][1]})" if own else ""
+        if not own:
+            return "", ""
+        path, line = own[-1]
+        return path, f"{os.path.relpath(path, self._file.parent)}, line {line}"
+
+    def _describe(self, during: str, error: BaseException) -> str:
+        """Names the error and its innermost line in the user's files. Logs the first traceback of a kind."""
+        path, place = self._locate(error)
+        where = f" ({place})" if place else ""
         kind = f"{type(error).__name__} in {during}{where}"
         if kind not in self._logged and len(self._logged) < MOST_TRACEBACKS:
             self._logged.add(kind)
             print("".join(traceback.format_exception(error)), end="", file=sys.stderr)
-        words = ""
-        with suppress(Exception):
-            words = str(error)[:LONGEST_TEXT]
-        if own and (package := _find_shadowed_package(error, own[-1][0])):
+        words = _get_message(error)
+        if path and (package := _find_shadowed_package(error, path)):
             advice = f"rename the file, for example to my_{package}.py"
             words = f"{package}.py hides the package {package}: {advice}"
         elif isinstance(error, ModuleNotFoundError):
@@ -203,6 +225,12 @@ def _find_shadowed_package(error: BaseException, file_name: str) -> str | None:
         return None
     is_self_import = getattr(sys.modules.get(name), "__file__", None) == file_name
     return name if is_self_import and name == Path(file_name).stem else None
+
+
+def _get_message(error: BaseException) -> str:
+    with suppress(Exception):
+        return str(error)[:LONGEST_TEXT]
+    return ""
 
 
 async def _outcome(result: Awaitable[Any]) -> tuple[Any, BaseException | None]:

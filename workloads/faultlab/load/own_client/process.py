@@ -19,7 +19,7 @@ import msgspec
 from faultlab.contract.addresses import host_port
 from faultlab.contract.locustfile.left_behind import Miss
 from faultlab.contract.member import PeerAddress
-from faultlab.contract.own_client import CLIENT_WORKLOADS, OPTIONAL_METHODS, ClientTrouble
+from faultlab.contract.own_client import CLIENT_WORKLOADS, OPTIONAL_METHODS, ClientTrouble, FailedAssertion
 from faultlab.load.dialects import addresses
 from faultlab.load.dialects.contract import ClientError, Indefinite, NotSent, Reply
 from faultlab.load.dialects.wires import wire_of
@@ -89,6 +89,7 @@ class ClientProcess:
     ) -> None:
         self._code, self._members = code, members
         self.on_trouble = on_trouble
+        self.on_assertion: Callable[[FailedAssertion], None] = lambda _: None
         self.methods: frozenset[str] = frozenset()
         """Those that the client has; known after `start`."""
         self.connections: set[Connection] = set()
@@ -259,7 +260,11 @@ class Connection:
             kind, value = "unknown", f"the client's process ended during {method}"
         if kind == "ok":
             return Reply(value)
-        text = shortened(value)
+        if kind == "assertion":
+            place, message, text = map(shortened, value)
+            self._process.on_assertion(FailedAssertion(method, place, message, text))
+        else:
+            text = shortened(value)
         if kind == "failed":
             return Reply(hiredis.ReplyError(text))
         self.close()

@@ -15,11 +15,13 @@ from faultlab.contract.load import LoadConfig
 from faultlab.contract.locustfile.left_behind import with_misses
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.own_client import (
+    ASSERTION,
     CLIENT_WORKLOADS,
     FINAL_READS,
     MISS,
     TROUBLE,
     ClientTrouble,
+    FailedAssertion,
     FinalReads,
 )
 from faultlab.history.events import Event
@@ -44,6 +46,8 @@ log = logging.getLogger("faultlab.load")
 WAIT_S: Final = 0.05
 MOST_TROUBLES: Final = 20
 """So many are recorded. The load gives up after as many restarts."""
+MAX_FAILED_ASSERTIONS: Final = 1000
+"""The number of failed assertions that one process records. Later ones are only unknown operations."""
 PORT_TIMEOUT_S: Final = 2.0
 
 
@@ -84,6 +88,8 @@ class OwnClientWorker(Worker):
         self._leaders: Leaders | None = None
         self._troubles: set[ClientTrouble] = set()
         self._restarts = 0
+        self._failed_assertions = 0
+        self._process.on_assertion = self._reader.on_assertion = self._note_assertion
         threading.Thread(target=self._set_up, daemon=True).start()
 
     def leaders(self) -> dict[str, str | None] | None:
@@ -167,6 +173,15 @@ class OwnClientWorker(Worker):
         self._restarts += trouble.what == "restart"
         if self._restarts >= MOST_TROUBLES:
             self.give_up(f"the client's process was restarted {self._restarts} times: {trouble.message}")
+
+    def _note_assertion(self, assertion: FailedAssertion) -> None:
+        # During the trial the store may still be starting, so the trial retries as after any other error.
+        if not self._is_set_up or self.phase == "finished":
+            return
+        self._failed_assertions += 1
+        if self._failed_assertions <= MAX_FAILED_ASSERTIONS:
+            is_last = self._failed_assertions == MAX_FAILED_ASSERTIONS
+            self._note(ASSERTION, msgspec.structs.replace(assertion, is_last_recorded=is_last))
 
     def _note(self, f: str, facts: Any) -> None:
         now_ns = self._clock() - self.start_ns

@@ -1,14 +1,21 @@
-"""Finds the assertions in a Locust file and its modules, and tells their failures from those of libraries."""
+"""Finds the assertions in a Locust file and its modules, and tells their failures from those of libraries.
+
+The process of a user's client uses this module too, so it imports only the standard library.
+"""
+
+from __future__ import annotations
 
 import ast
 import traceback
 from collections import defaultdict
+from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 from types import CodeType, TracebackType
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from faultlab.load.service.errors import Source
+if TYPE_CHECKING:
+    from faultlab.load.service.errors import Source
 
 HELPER_PREFIX: Final = "assert"
 """A library's function with such a name asserts for its caller: `assertEqual`, `assert_allclose`."""
@@ -82,7 +89,9 @@ def may_assert(code: CodeType, source: Source) -> bool:
     return any(may_assert(inner, source) for inner in code.co_consts if isinstance(inner, CodeType))
 
 
-def failed_assertion(error: BaseException, source: Source, so_far: TracebackType | None = None) -> str | None:
+def failed_assertion(
+    error: BaseException, is_own_file: Callable[[str], bool], so_far: TracebackType | None = None
+) -> str | None:
     """Returns the code of the user's assertion that raised this error; None for any other error.
 
     An AssertionError from within a library is about that library, and says nothing about the service.
@@ -93,7 +102,7 @@ def failed_assertion(error: BaseException, source: Source, so_far: TracebackType
     callee = None
     for frame, line in reversed(list(traceback.walk_tb(so_far or error.__traceback__))):
         file = frame.f_code.co_filename
-        if source.has(file):
+        if is_own_file(file):
             is_own = callee is None or callee.startswith(HELPER_PREFIX)
             return assertions_in(file).get(line, "an assertion") if is_own else None
         callee = frame.f_code.co_name

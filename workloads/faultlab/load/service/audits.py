@@ -85,7 +85,7 @@ class Auditor:
         call, source = self._call, self._log.source
         if call is None:
             return False
-        if failed_assertion(error, source) is None:
+        if failed_assertion(error, source.has) is None:
             call.crash = call.crash or type(error).__name__
             self._log.raised_at_end(error)
         elif call.failure is None:
@@ -132,7 +132,7 @@ class Auditor:
 
 def _describe(error: BaseException, source: Source) -> tuple[str, str]:
     """The message and the place of a failed assertion."""
-    code = failed_assertion(error, source) or "an assertion"
+    code = failed_assertion(error, source.has) or "an assertion"
     message = message_of(error) or f"`{SECRETS.mask(code)[:LONGEST]}` failed"
     return message, place_of(*locate(error, source))
 

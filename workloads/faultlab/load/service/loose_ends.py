@@ -82,7 +82,7 @@ class LooseEnds:
             return
         known = next((each for each in self._failed.values() if error in each.failures), None)
         if known is None:
-            if failed_assertion(error, self._source, traceback) is None:
+            if failed_assertion(error, self._source.has, traceback) is None:
                 return
             known = self._failed.setdefault(place, _Assertion())
             if len(known.failures) >= MOST_FAILURES:

@@ -1,0 +1,53 @@
+"""Turns the failed assertions of a user's own client into checks, which count as audits. Pure."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from itertools import islice
+from typing import Final
+
+from faultlab.contract.lesson import Damage
+from faultlab.contract.own_client import FailedAssertion
+from faultlab.contract.run import CheckRecord
+from faultlab_operator.common.formatting import seconds, times
+from faultlab_operator.judge.linearizability import as_evidence
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.steady.audits import make_one_line
+from faultlab_operator.judge.steady.catalog import AUDIT
+from faultlab_operator.systems.damage import onsets
+
+MAX_ASSERTIONS: Final = 10
+"""Only this many assertions are reported: those that failed first."""
+MAX_OPERATIONS: Final = 10
+"""The number of operations that are kept as evidence for each assertion."""
+
+
+def check_client_assertions(run: RecordedRun) -> list[CheckRecord]:
+    """Returns a check for each assertion that failed, in the order of their first failures."""
+    if not run.record.workload:
+        return []
+    by_place: defaultdict[str, list[tuple[int, FailedAssertion]]] = defaultdict(list)
+    for time_ns, assertion in run.client_notes.assertions:
+        by_place[assertion.place].append((time_ns, assertion))
+    return [_build_check(run, failures) for failures in islice(by_place.values(), MAX_ASSERTIONS)]
+
+
+def _build_check(run: RecordedRun, failures: Sequence[tuple[int, FailedAssertion]]) -> CheckRecord:
+    first_ns, first = failures[0]
+    name = make_one_line(f"assert at {first.place}")
+    clause = make_one_line(first.message).removesuffix(".")
+    if run.client_notes.misses:
+        message = f'it found "{clause}", but the client lacked a file that was not sent'
+        return CheckRecord(name, "unknown", 0, 0.0, message, check=AUDIT.name)
+
+    count = times(len(failures))
+    if any(assertion.is_last_recorded for _, assertion in run.client_notes.assertions):
+        count = f"at least {count}"
+    message = f"{clause} (failed {count}, first in {make_one_line(first.method)} at {seconds(first_ns)})"
+
+    errors = {assertion.error for _, assertion in failures}
+    operations = (operation for operation in run.operations if operation.error in errors)
+    shown = [as_evidence(operation) for operation in islice(operations, MAX_OPERATIONS)]
+    evidence = {"operations": shown, "count": len(failures)} if shown else None
+    # Damaged data fails an assertion from then on, so only the first failure points to a fault.
+    damage = Damage(len(failures), "count", clause, onsets([first_ns]))
+    return CheckRecord(name, "fail", 0, 0.0, message, evidence, check=AUDIT.name, damage=damage)
