@@ -114,9 +114,29 @@ def what_happened(request: Mapping[str, Any]) -> str:
     return f"{problem} ({details})" if details else problem
 
 
-def describe_failure(request: Request) -> str:
-    """`rejected (the cart is empty)`."""
-    return what_happened(_described(request, ()))
+class Failures:
+    """Counts failed requests by their kind of problem, and keeps the latest of each kind."""
+
+    def __init__(self) -> None:
+        self._counts: Counter[str] = Counter()
+        self._latest: dict[str, Request] = {}
+
+    def __len__(self) -> int:
+        return self._counts.total()
+
+    def add(self, request: Request) -> None:
+        self._counts[request.problem] += 1
+        self._latest[request.problem] = request
+
+    def describe(self) -> str:
+        """Names every kind: `rejected (the cart is empty) (2), status 503 (1)`."""
+        counts = {}
+        for problem, request in self._latest.items():
+            # In a list, the ", then status 200" of a late answer would read like another kind.
+            is_brief = request.hung and len(self._latest) > 1
+            label = problem if is_brief else what_happened(_described(request, ()))
+            counts[label] = self._counts[problem]
+        return describe_problems(counts)
 
 
 def describe_problems(problems: Mapping[str, int]) -> str:

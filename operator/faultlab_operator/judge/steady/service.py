@@ -22,7 +22,7 @@ from faultlab_operator.judge.steady.affinity import missed_by_affinity
 from faultlab_operator.judge.steady.bounds import Bounds, Finding
 from faultlab_operator.judge.steady.catalog import RECOVERED, STEADY, check_of
 from faultlab_operator.judge.steady.checks import SteadyState, describe_recovery
-from faultlab_operator.judge.steady.evidence import MAX_ROWS, describe_failure
+from faultlab_operator.judge.steady.evidence import MAX_ROWS
 from faultlab_operator.judge.steady.machine import Machines
 from faultlab_operator.judge.steady.new_connections import NewConnections
 from faultlab_operator.judge.steady.periods import Period, in_words
@@ -199,7 +199,7 @@ class ServiceState(SteadyState):
             yield doubts.ENDPOINT_STILL_FAILING.about(
                 endpoint=each.name,
                 times=times(each.failures),
-                error=describe_failure(each.last),
+                error=each.problems,
                 time=seconds(each.last.end_ns),
             )
 

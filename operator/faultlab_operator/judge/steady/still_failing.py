@@ -14,7 +14,7 @@ from faultlab.contract.users import TASK
 from faultlab_operator.common.formatting import names, times
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.steady.evidence import describe_failure
+from faultlab_operator.judge.steady.evidence import Failures
 from faultlab_operator.judge.steady.periods import Period, Timeline
 from faultlab_operator.judge.steady.recovery import SHORTEST_HOLD_NS, Baseline, Recovery
 from faultlab_operator.judge.steady.requests import Request, Requests, status_of
@@ -38,6 +38,8 @@ class FailingEndpoint(NamedTuple):
     failures: int
     """Since its last success, without those during a fault."""
     last: Request
+    problems: str
+    """The kinds of these failures, in words."""
 
 
 @dataclass(slots=True)
@@ -45,7 +47,7 @@ class _Route:
     sent_before: int = 0
     failed_before: int = 0
     has_worked: bool = False
-    failures: int = 0
+    failures: Failures = field(default_factory=Failures)
     """Since its last success, without those during a fault."""
     unexcused: int = 0
     """Those of them that came after the first moments of a recovery."""
@@ -54,12 +56,13 @@ class _Route:
     last: Request | None = None
 
     def succeed(self) -> None:
-        self.has_worked, self.last = True, None
-        self.failures = self.unexcused = 0
+        if self.last is not None:
+            self.failures = Failures()
+        self.has_worked, self.last, self.unexcused = True, None, 0
         del self.recent_starts[:]
 
     def fail(self, request: Request) -> None:
-        self.failures += 1
+        self.failures.add(request)
         self.recent_starts.append(request.operation.start)
         self.last = request
 
@@ -124,25 +127,23 @@ class StillFailing:
         return recovery._replace(after_ns=max(recovery.after_ns, until_ns), symptom=symptom, is_open=True)
 
     def describe_remaining(self, rest: Period, late: Iterable[Request], baseline: Baseline) -> str:
-        """A clause that names the endpoints which failed unusually often among `late`, each with its most
-        frequent error; empty if there are none."""
+        """A clause that names the endpoints which failed unusually often among `late`, each with its kinds
+        of errors; empty if there are none."""
         sent: Counter[str] = Counter()
-        problems: defaultdict[str, Counter[str]] = defaultdict(Counter)
-        examples: dict[tuple[str, str], Request] = {}
+        failures: defaultdict[str, Failures] = defaultdict(Failures)
         for request in late:
             name = request.route
             if name in sent or len(sent) < MOST_ROUTES:
                 sent[name] += 1
                 if request.failed:
-                    problems[name][request.problem] += 1
-                    examples[name, request.problem] = request
+                    failures[name].add(request)
         failing = {each.name for each in self.by_rest[rest]}
         clauses = []
-        for name in sorted(problems, key=lambda name: (name not in failing, -problems[name].total())):
+        for name in sorted(failures, key=lambda name: (name not in failing, -len(failures[name]))):
             usual = baseline._replace(error_rate=self._error_rate(self._routes.get(name, _Route())))
-            count, problem = problems[name].total(), problems[name].most_common(1)[0][0]
+            count = len(failures[name])
             if name in failing or usual.too_many_failed(count, sent[name]):
-                clauses.append(f"{name} failed {times(count)}: {describe_failure(examples[name, problem])}")
+                clauses.append(f"{name} failed {times(count)}: {failures[name].describe()}")
         if len(clauses) > MOST_NAMED:
             clauses[MOST_NAMED:] = [f"{len(clauses) - MOST_NAMED:,} more failed too"]
         return "; ".join(clauses)
@@ -203,4 +204,4 @@ class StillFailing:
             # Without a status, the name may be one under which the Locust file reports nothing but errors.
             was_answered = status_of(route.last.operation) is not None
             if route.has_worked or (was_answered and route.unexcused >= FAILURES_OF_NEWCOMER):
-                yield FailingEndpoint(name, route.failures, route.last)
+                yield FailingEndpoint(name, len(route.failures), route.last, route.failures.describe())

@@ -134,3 +134,12 @@ def test_a_failed_recovery_names_what_remained_and_not_the_errors_of_the_fault(t
     remained = verdict.reasons[0].partition("at most 6 s expected. After that, ")[2]
     assert remained.startswith("GET /cart failed ")
     assert remained.endswith(" times: rejected (got the cart of another user)")
+
+
+@pytest.mark.parametrize(("first_s", "result"), [(23, "Inconclusive"), (27, "Fail")])
+def test_every_kind_of_remaining_error_is_named(first_s: int, result: str, tmp_path: Path) -> None:
+    wrong_cart = Answer(MS, "fail", 200, "rejected: wrong cart")
+    made = ask(ask(tracked(), [first_s], UNAVAILABLE), [first_s + 1, first_s + 2], wrong_cart)
+    verdict = recounted(made, tmp_path)
+    assert verdict.verdict == result
+    assert "rejected (wrong cart) (2), status 503 (1)" in verdict.reasons[0]
