@@ -137,12 +137,23 @@ def _log_ends(checkpoint: RunEvent) -> LogEnds | None:
     return None if checkpoint.index is None else LogEnds(applied=checkpoint.index)
 
 
+def _infer_role(member: str, event: RunEvent) -> str | None:
+    """Returns the role that follows from a change of the member's leader; None if it knows no leader."""
+    if event.type == "LeaderLost":
+        return None
+    return "leader" if is_election(event) or event.leader == member else "follower"
+
+
 def _after(view: MemberView, event: RunEvent, is_led: bool) -> MemberView:
     """Returns the member's view after an event. What the event does not mention stays as it was."""
     status = view.status
     if status is None or event.type == "Started":
         status = MemberStatus(system="", member=view.name, ready=not is_led)
     role, leader = event.role or status.role, status.leader
+    # A user's client reports only who leads, so these roles must not outlast the view that they came from.
+    changes_leader = event.type in ("RoleChanged", "LeaderLost", "LeaderKnown") or is_election(event)
+    if changes_leader and event.role is None and role in ("leader", "follower"):
+        role = _infer_role(view.name, event)
     if event.type == "RoleChanged":
         leader = event.leader
     elif event.type == "LeaderLost":

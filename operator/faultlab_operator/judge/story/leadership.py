@@ -3,15 +3,21 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from typing import Final
 
 from faultlab.contract.facts import with_facts
 from faultlab.contract.facts.common import Campaign
 from faultlab.contract.run import FaultRecord, RunEvent
 from faultlab_operator.common.formatting import counted, duration, names, seconds
 from faultlab_operator.common.reachability import Reachability
+from faultlab_operator.common.times import NS_PER_MS
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.leadership import LeadershipPeriod, leading
 from faultlab_operator.systems.contract import Sentence
+
+POLLING_DELAY_NS: Final = 550 * NS_PER_MS
+"""How late polling may date a change of leader: the load asks a user's client every 200 ms, the operator asks
+the load every 250 ms, and it compares each member's status every 100 ms."""
 
 
 @dataclass(frozen=True)
@@ -155,7 +161,7 @@ class Leadership:
             else:
                 text = f"{old.leader} had no majority, but had not stepped down when {self.ending}."
                 yield Sentence(self.window.end_ns, text)
-        elif new is not None and new.leader != old.leader and old.holds(new.start_ns):
+        elif new is not None and new.leader != old.leader and _has_outlasted(old, new):
             if old.term is None and not self.reachability.whole:
                 text = f"There were now two leaders: {old.leader} {stayed}."
                 yield Sentence(new.start_ns, text)
@@ -181,3 +187,8 @@ class Leadership:
             f"{who or 'another member'} had called an election and came back with a higher term ({term}), "
             f"which every member must accept.{advice}",
         )
+
+
+def _has_outlasted(old: LeadershipPeriod, new: LeadershipPeriod) -> bool:
+    """Whether the old leader measurably still led after the new one began. Those without terms are polled."""
+    return old.holds(new.start_ns + (POLLING_DELAY_NS if old.term is None else 0))

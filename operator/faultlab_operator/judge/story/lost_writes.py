@@ -1,7 +1,7 @@
 """Describes lost writes and stale reads in sentences. Pure."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 
 from faultlab.history.operations import Operation
 from faultlab.history.totals import totals
@@ -54,13 +54,20 @@ def describe_lost_ending(operations: Sequence[Operation], lasting: Sequence[Oper
         yield f"None of the writes acknowledged in the last {length}, after {since}, survived."
 
 
-def describe_stale_reads(reads: Staleness) -> Iterator[str]:
-    """Describes the stale reads, if there are any."""
-    if not reads.stale:
+def describe_stale_reads(reads: Staleness, lost: Container[int]) -> Iterator[str]:
+    """Describes the stale reads, unless lost writes explain them. `lost` has the indexes of those writes.
+
+    Every read after a loss lacks the lost write, which says nothing about how far copies lag.
+    """
+    examples = [] if reads.worst is None else [*reads.first, reads.worst]
+    explained = [example.newer.index in lost for example in examples]
+    if all(explained):
         return
+    caveat = ", counting those that lack a lost write" if any(explained) else ""
     whom = f" from {names(sorted(reads.members))}" if reads.members else ""
     late = duration(reads.worst_ns)
-    yield f"{counted(reads.stale, 'read')}{whom} returned a value that was out of date by up to {late}."
+    count = counted(reads.stale, "read")
+    yield f"{count}{whom} returned a value that was out of date by up to {late}{caveat}."
 
 
 def _rivals(period: LeadershipPeriod, other: LeadershipPeriod) -> bool:

@@ -87,7 +87,7 @@ def narrate(
         return Story()
     end_ns = totals(run.operations).end_ns
     chapters = list(_chapters(run, lasting, end_ns))
-    stale = list(describe_stale_reads(run.staleness))
+    stale = list(describe_stale_reads(run.staleness, run.gone))
     lost, aftermath = _losses(run, lasting, losses)
     ending = [*(text for account in accounts for text in account.story), *_final_leaders(run, end_ns)]
     own = [text for account in accounts for text in account.headline]

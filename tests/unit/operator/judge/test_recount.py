@@ -33,6 +33,7 @@ def test_changing_any_number_of_a_story_is_noticed(tmp_path: Path) -> None:
         for number in NAME_OR_NUMBER.finditer(sentence)
         if number[1]
     ]
+    assert any(sentence.endswith("counting those that lack a lost write.") for sentence in story)
     assert len(changed) > 25
     assert [sentence for sentence in changed if not problems(run, sentence)] == []
     assert "no rule recounts" in problems(run, "demo-0 sent 7 postcards.")[0]

@@ -13,7 +13,7 @@ from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 
 from tests.unit.operator.judge.sample import CUT_AT, HEALED_AT, MEMBERS, MS, SPEC, S, Sample, at, sample
-from tests.unit.operator.judge.split_brain import split_brain
+from tests.unit.operator.judge.split_brain import PROMOTED_AT, split_brain
 
 
 def judged(made: Sample, directory: Path) -> VerdictDocument:
@@ -132,7 +132,6 @@ def test_a_split_brain_is_explained_without_redis_terms(tmp_path: Path) -> None:
         "There were now two leaders: redis-0 did not step down until 30.0 s.",
         "Apart from writes that were lost later, none succeeded for 2.0 s, until 12.0 s.",
         "Within 10.0 s of the fault's end, redis-0 learned that redis-1 was the leader.",
-        "47 reads from redis-1 returned a value that was out of date by up to 33.1 s.",
         "1,400 acknowledged writes are gone: from 10.0 s to 30.0 s, "
         "400 of them after the network was healed.",
         "redis-0 had acknowledged all of them, and the others followed redis-1 from 12.0 s on.",
@@ -142,6 +141,17 @@ def test_a_split_brain_is_explained_without_redis_terms(tmp_path: Path) -> None:
     # Writes that are gone are no writes: nobody was served who still has something of it.
     assert verdict.failover_ms == pytest.approx(2000, abs=10)
     assert verdict.unavailability_ms == pytest.approx(2000, abs=10)
+
+
+@pytest.mark.parametrize(("overlap_ns", "is_reported"), [(400_000, False), (S, True)])
+def test_two_leaders_must_overlap_for_longer_than_a_poll(
+    tmp_path: Path, overlap_ns: int, is_reported: bool
+) -> None:
+    made = split_brain()
+    made.history = made.history[:10] + made.history[-2:]
+    made.say("LeaderLost", PROMOTED_AT + overlap_ns, subject="redis-0")
+    story = " ".join(judged(made, tmp_path).story)
+    assert ("two leaders" in story, "did not step down" in story) == (is_reported, is_reported)
 
 
 def test_nothing_is_called_lost_while_two_still_lead(tmp_path: Path) -> None:
