@@ -128,8 +128,10 @@ class Connection(Link):
 
     def _settle(self) -> None:
         caller, server = self._caller_end, self._server_end
+        if caller.error and not (self._session is not None and self._session.has_delayed_request()):
+            self._begin_reset()
         # A server that has closed rejects further bytes with a reset, and the caller must learn of that.
-        if caller.error or (server.error and caller.shut_down and self._session is not None):
+        if server.error and caller.shut_down and self._session is not None:
             self._begin_reset()
         if self._reset_by is not None:
             if self.now() >= self._reset_by or not caller.has_unsent():

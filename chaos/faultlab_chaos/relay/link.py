@@ -90,6 +90,10 @@ class Session(ABC):
     def idle(self) -> bool:
         """Whether closing the connection would interrupt nothing."""
 
+    def has_delayed_request(self) -> bool:
+        """Whether the connection to the server must stay open even if the caller has disconnected."""
+        return False
+
     @abstractmethod
     def close(self) -> None:
         """Cancels its timers, and may leave last words in the outboxes."""
@@ -129,6 +133,37 @@ class Alarm:
         self._timer = None
         if self._callback is not None:
             self._callback()
+
+
+class RequestDelay:
+    """Delays a request, and its cancellation by the same time, as a slow network would.
+
+    Many servers skip a request whose cancellation arrives with it. So if the rule ends early, the two still
+    keep their distance, up to `PATIENCE_S`.
+    """
+
+    def __init__(self, link: Link, plan: Plan, alarm: Alarm) -> None:
+        self._link = link
+        self._plan = plan
+        self._alarm = alarm
+        self._arrived_at = link.now()
+        self._released_at: float | None = None
+        self._cancelled_at: float | None = None
+
+    def wait(self) -> Steps:
+        yield from self._alarm.wait_for_delay(self._plan)
+        self._released_at = self._link.now()
+
+    def record_cancellation(self) -> None:
+        if self._cancelled_at is None:
+            self._cancelled_at = self._link.now()
+
+    def is_cancellation_due(self) -> bool:
+        """Whether to pass the cancellation on now. Sets the alarm if its time is known and still ahead."""
+        if self._cancelled_at is None or self._released_at is None:
+            return False
+        earliest = self._released_at + min(self._cancelled_at - self._arrived_at, PATIENCE_S)
+        return self._alarm.reached(max(earliest, self._cancelled_at + self._plan.delay_s()))
 
 
 def pass_on(source: Peer, sink: Peer) -> None:

@@ -12,7 +12,17 @@ from typing import Final
 from faultlab_chaos.relay.http1.direction import Direction, Ended
 from faultlab_chaos.relay.http1.framing import Body, Head, NotHttp, body_of, response_head
 from faultlab_chaos.relay.http2.session import Http2
-from faultlab_chaos.relay.link import PATIENCE_S, Close, Link, Reset, Session, Steps, pass_on
+from faultlab_chaos.relay.link import (
+    PATIENCE_S,
+    Alarm,
+    Close,
+    Link,
+    RequestDelay,
+    Reset,
+    Session,
+    Steps,
+    pass_on,
+)
 from faultlab_chaos.relay.matching import Headers
 from faultlab_chaos.relay.plan import Choice, Plan, may_have_body
 from faultlab_chaos.relay.rules import Unreadable
@@ -42,6 +52,9 @@ class Http1(Session):
         self._withholding = False
         """A request has arrived, and the server does not know of it yet."""
         self._withheld_until = 0.0
+        self._delay: RequestDelay | None = None
+        """The delay of the latest delayed request."""
+        self._delay_alarm = Alarm(link)
         self._server_keeps_alive = True
         self._reading = True
         self._upgraded = False
@@ -52,6 +65,8 @@ class Http1(Session):
 
     def step(self) -> Session | None:
         caller = self._link.caller
+        if caller.ended and self._delay is not None:
+            self._delay.record_cancellation()
         while True:
             before = (self._answered, self._reading)
             next(self._requests)
@@ -66,7 +81,13 @@ class Http1(Session):
             return self._link.caller.finished
         return not (self._exchanges or self._in_request or self._up.held or self._link.caller.inbox)
 
+    def has_delayed_request(self) -> bool:
+        if self._delay is None or not self._reading or not (self._withholding or self._exchanges):
+            return False
+        return not self._delay.is_cancellation_due()
+
     def close(self) -> None:
+        self._delay_alarm.cancel()
         self._up.alarm.cancel()
         self._down.alarm.cancel()
         self._requests.close()
@@ -90,7 +111,8 @@ class Http1(Session):
         while True:
             if link.caller.inbox and not self._upgraded and not link.caller.finished:
                 self._unreadable.carried_bytes()
-            pass_on(link.caller, link.server)
+            if link.caller.inbox or not self.has_delayed_request():
+                pass_on(link.caller, link.server)
             yield
 
     def _carry_request(self, head: Head) -> Steps:
@@ -99,13 +121,19 @@ class Http1(Session):
         plan, response_plan = link.rules.admit(link.address, head.method, head.target, head.fields)
         exchange = _Exchange(head, body, response_plan)
         self._in_request = True
+        if not self._exchanges:
+            self._delay = None
         if plan is None:
             self._send_to_server(exchange)
             up.release()
             yield from up.pass_body(body)
         else:
             self._withholding = True
-            yield from up.alarm.wait_for_delay(plan)
+            if plan.delay_s() > 0:
+                self._delay = RequestDelay(link, plan, self._delay_alarm)
+                if link.caller.ended:
+                    self._delay.record_cancellation()
+                yield from self._delay.wait()
             if ending := plan.ending():
                 yield from self._withhold(_Exchange(head, body, plan, ending))
             else:
@@ -156,7 +184,7 @@ class Http1(Session):
 
     def _hides_close(self) -> bool:
         """A server closes a connection that seems idle, perhaps with a 408. If it only seems so because the
-        relay withholds requests, the caller must not notice, and the next request gets a new connection."""
+        relay withholds messages, the caller must not notice, and the next request gets a new connection."""
         if self._link.server.broken or not self._server_keeps_alive or not self._reading:
             return False
         return self._withholding or not self._down.alarm.reached(self._withheld_until)
@@ -204,7 +232,10 @@ class Http1(Session):
         body = body_of(head) if has_body else Body(0)
         headers, new_body = head.headers, None
         if plan is not None:
-            yield from down.alarm.wait_for_delay(plan)
+            if plan.delay_s() > 0:
+                yield from down.alarm.wait_for_delay(plan)
+                if request.keeps_alive and not link.caller.ended:
+                    self._withheld_until = link.now() + PATIENCE_S
             if ending := plan.ending():
                 if not ending.effects.reset:
                     yield from down.discard_body(body, link.now() + PATIENCE_S)

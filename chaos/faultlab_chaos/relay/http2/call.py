@@ -4,7 +4,7 @@ from collections.abc import Callable, Generator
 
 from faultlab_chaos.contract.http import MAX_PATCHED_BODY
 from faultlab_chaos.relay.http2.leg import Code, Stream
-from faultlab_chaos.relay.link import PATIENCE_S, Alarm, Link, Steps
+from faultlab_chaos.relay.link import PATIENCE_S, Alarm, Link, RequestDelay, Steps
 from faultlab_chaos.relay.matching import Headers, fields_of
 from faultlab_chaos.relay.plan import Choice, Plan, may_have_body
 
@@ -21,13 +21,17 @@ class Call:
         self,
         link: Link,
         caller: Stream,
-        open_stream: Callable[["Call"], Stream | None],
+        open_stream: Callable[["Call"], Generator[None, None, Stream | None]],
         wake: Callable[["Call"], None],
     ) -> None:
-        """`open_stream` returns None if the server takes no more. `wake` has the call stepped."""
+        """`open_stream` waits for a stream to the server, and returns None if the server takes no more.
+        `wake` has the call stepped."""
         self.caller = caller
         self.server: Stream | None = None
         self.answers_itself = False
+        self.has_fault = False
+        """A rule chose the request or its response."""
+        self.delay: RequestDelay | None = None
         self.blocked: list[Stream] = []
         """The streams on which the last step could not send everything."""
         self._link = link
@@ -56,7 +60,7 @@ class Call:
         except _Abort as abort:
             self.caller.reset(abort.code)
             return True
-        return not self._tasks
+        return not self._tasks or (self.delay is not None and self.delay.is_cancellation_due())
 
     def close(self, code: int = Code.CANCEL) -> None:
         """Resets the server's stream if it is still open."""
@@ -78,8 +82,11 @@ class Call:
             fields.setdefault(b"host", fields[b":authority"])
         self._method = fields.get(b":method", b"")
         plan, response_plan = link.rules.admit(link.address, self._method, fields.get(b":path", b""), fields)
+        self.has_fault = plan is not None or response_plan is not None
         if plan is not None:
-            yield from self._alarm().wait_for_delay(plan)
+            if plan.delay_s() > 0:
+                self.delay = RequestDelay(link, plan, self._alarm())
+                yield from self.delay.wait()
             if ending := plan.ending():
                 yield from self._end(plan, ending)
                 yield from _discard(caller)
@@ -87,7 +94,7 @@ class Call:
             if fields.get(b"expect", b"").lower() == b"100-continue" and plan.changes_body():
                 caller.send_headers([(b":status", b"100")], end=False)
             head, new_body = yield from self._change(caller, plan, has_body=self._method != b"CONNECT")
-        server = self.server = self._open_stream(self)
+        server = self.server = yield from self._open_stream(self)
         if server is None:
             raise _Abort(Code.REFUSED_STREAM)
         self._tasks.append(self._carry_response(server, response_plan))
@@ -178,7 +185,7 @@ class Call:
         if change == "patch":
             source.widen(MAX_PATCHED_BODY)
             alarm, deadline = self._alarm(), self._link.now() + PATIENCE_S
-            while _is_open(source) and len(source.data) <= MAX_PATCHED_BODY and not alarm.reached(deadline):
+            while source.receiving and len(source.data) <= MAX_PATCHED_BODY and not alarm.reached(deadline):
                 yield
             old_body = bytes(source.data) if source.ended else None
         if change is not None:
@@ -191,7 +198,7 @@ class Call:
         """Gives the server a moment to finish the response that the caller will not get."""
         server.discard()
         alarm, deadline = self._alarm(), self._link.now() + PATIENCE_S
-        while _is_open(server) and not alarm.reached(deadline):
+        while server.receiving and not alarm.reached(deadline):
             yield
         self.answers_itself = True
         self._cancel_server()
@@ -228,10 +235,6 @@ class Call:
     def _alarm(self) -> Alarm:
         self._alarms.append(Alarm(self._link, lambda: self._wake(self)))
         return self._alarms[-1]
-
-
-def _is_open(stream: Stream) -> bool:
-    return not stream.ended and stream.reset_code is None
 
 
 def _discard(stream: Stream) -> Steps:

@@ -16,6 +16,7 @@ from hyperframe.frame import (
     DataFrame,
     Frame,
     HeadersFrame,
+    PingFrame,
     PushPromiseFrame,
     RstStreamFrame,
     SettingsFrame,
@@ -81,10 +82,21 @@ class Stream:
         """Set once either side has reset the stream."""
         self.finished = False
         """The relay has sent its END_STREAM."""
+        self.abandoned = False
+        """The peer has cancelled the stream, but its call goes on. Whatever is sent on it is discarded."""
         self.window = leg.initial_window
         self._discarding = False
         self._owed = 0
         self._header_bytes = 0
+
+    @property
+    def closed(self) -> bool:
+        return self.reset_code is not None or (self.ended and self.finished)
+
+    @property
+    def receiving(self) -> bool:
+        """Whether the peer may send more."""
+        return not self.ended and self.reset_code is None and not self.abandoned
 
     def receive_headers(self, headers: Headers, *, end: bool) -> None:
         if self.head is None:
@@ -115,7 +127,7 @@ class Stream:
             self._owed = 0
 
     def widen(self, count: int) -> None:
-        if not self.ended and self.reset_code is None:
+        if self.receiving:
             self.leg.send(WindowUpdateFrame(self.number, count))
 
     def discard(self) -> None:
@@ -129,16 +141,20 @@ class Stream:
 
     def reset(self, code: int) -> None:
         """Does nothing to a stream that is closed."""
-        if self.reset_code is None and not (self.ended and self.finished):
+        if not self.closed and not self.abandoned:
             self.reset_code = code
             self.leg.send_reset(self.number, code)
 
     def send_headers(self, headers: Headers, *, end: bool) -> None:
-        self.leg.send_headers(self.number, headers, end=end)
+        if not self.abandoned:
+            self.leg.send_headers(self.number, headers, end=end)
         self.finished = end
 
     def send_data(self, data: bytearray, *, end: bool) -> int:
         """Returns how many bytes flow control allowed. `end` applies only if that is all of them."""
+        if self.abandoned:
+            self.finished = end
+            return len(data)
         leg = self.leg
         sent = 0
         while True:
@@ -147,6 +163,7 @@ class Stream:
             sent += len(piece)
             self.finished = end and sent == len(data)
             if piece or self.finished:
+                leg.sent_data = True
                 self.window -= len(piece)
                 leg.window -= len(piece)
                 leg.write_frame(DataFrame.type, _END_STREAM if self.finished else 0, self.number, piece)
@@ -157,15 +174,25 @@ class Stream:
 class Leg:
     def __init__(self, peer: Peer) -> None:
         self.peer = peer
+        self.buffered = 0
+        """The bytes that its streams hold."""
+        self.start_connection()
+
+    def start_connection(self, leftover_bytes: int = 0) -> None:
+        """Resets the protocol's state. `leftover_bytes` is the data that streams of the previous connection
+        still hold, for which the new connection gets no flow-control credit."""
         self.output = bytearray()
         """Frames wait here until `greet` has sent the settings, which must come first."""
         self.greeted = False
         self.window = _DEFAULT_WINDOW
         self.initial_window = _DEFAULT_WINDOW
-        self.buffered = 0
-        """The bytes that its streams hold."""
+        self.max_streams = MAX_STREAM_ID
+        self.sent_data = self.received_data = False
+        """Whether DATA has passed in that direction since the caller's last ping."""
+        self.pending_pings: list[bytes] = []
+        """The payloads of the peer's pings that were forwarded and are not acknowledged yet."""
         self._receive_window = _CONNECTION_WINDOW
-        self._owed = 0
+        self._owed = -leftover_bytes
         self._decoder = Decoder()
         self._block_prefix = NO_TABLE
         self._unfinished: HeadersFrame | None = None
@@ -204,6 +231,7 @@ class Leg:
         self.peer.take(position)
 
     def receive_data(self, frame: DataFrame, stream: Stream | None) -> None:
+        self.received_data = True
         self._receive_window -= frame.body_len
         if self._receive_window < 0:
             raise Violation(Code.FLOW_CONTROL_ERROR)
@@ -223,6 +251,7 @@ class Leg:
 
     def apply_settings(self, settings: dict[int, int]) -> int:
         """Acknowledges the peer's settings. Returns by how much the window of each stream grows."""
+        self.max_streams = settings.get(SettingsFrame.MAX_CONCURRENT_STREAMS, self.max_streams)
         before = self.initial_window
         self.initial_window = settings.get(SettingsFrame.INITIAL_WINDOW_SIZE, before)
         if self.initial_window > _MAX_WINDOW:
@@ -232,6 +261,9 @@ class Leg:
 
     def send(self, frame: Frame) -> None:
         self.output += frame.serialize()
+
+    def acknowledge_ping(self, payload: bytes) -> None:
+        self.send(PingFrame(0, payload, flags=["ACK"]))
 
     def send_reset(self, number: int, code: int) -> None:
         self.write_frame(RstStreamFrame.type, 0, number, code.to_bytes(4, "big"))

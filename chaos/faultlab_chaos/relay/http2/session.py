@@ -2,8 +2,12 @@
 
 Pings travel from end to end, so a server that hangs still fails its callers' keepalives. Priorities and
 unknown frames are dropped, and the server is told not to push.
+
+A fault can make a busy connection look idle to the server, which must not become a second fault. So the relay
+answers the pings that the server would count as abuse, and reconnects if the server closes the connection.
 """
 
+from collections.abc import Generator
 from typing import Final
 
 from hyperframe.frame import (
@@ -28,11 +32,20 @@ from faultlab_chaos.relay.http2.leg import (
     Violation,
     starts_with_settings,
 )
-from faultlab_chaos.relay.link import Close, Link, Reset, Session
+from faultlab_chaos.relay.link import PATIENCE_S, Close, Link, Reset, Session
 from faultlab_chaos.relay.matching import Headers
 from faultlab_chaos.relay.tunnel import Tunnel
 
 MAX_STREAMS: Final = 4096
+MAX_CANCELLED_CALLS: Final = 1024
+MAX_CANCELLED_BYTES: Final = 8 * 1024 * 1024
+"""A delayed call is dropped at its cancellation if the connection already holds this much."""
+_MAX_PENDING_PINGS: Final = 256
+"""The relay answers further pings itself."""
+_MIN_IDLE_TIMEOUT_S: Final = 0.1
+"""A server that closes a new connection sooner is shutting down, and the relay does not reconnect again."""
+_IDLE_CODES: Final = (Code.NO_ERROR, Code.INTERNAL_ERROR)
+"""The codes of a GOAWAY for an idle connection. grpcio sends INTERNAL_ERROR."""
 _MAX_OUTPUT: Final = 1024 * 1024
 """Frames without flow control can fill an outbox further than bodies do. At this size, reading stops."""
 _MIRRORED: Final = (
@@ -52,6 +65,14 @@ class Http2(Session):
         self._ready: dict[Call, None] = {}
         self._blocked: dict[Leg, dict[Call, None]] = {self._caller: {}, self._server: {}}
         """Calls that wait for the connection's window or for room in its outbox, in order."""
+        self._queued: dict[Call, None] = {}
+        """Calls that wait for a stream to the server, in order."""
+        self._cancelled: dict[Call, int] = {}
+        """Delayed calls whose cancellation the server has yet to get, with its error code."""
+        self._caller_busy_until = 0.0
+        """Until then the caller counts as busy, because a call with a fault has just ended."""
+        self._reconnecting = False
+        self._next_reconnect_at = 0.0
         self._awaits_preface = True
         self._awaits_server = True
         self._latest_number = 0
@@ -60,13 +81,10 @@ class Http2(Session):
         self._announced_last: int | None = None
         """The last stream of the GOAWAY that the caller was sent."""
         self._generation = link.rules.generation
-        link.server.outbox += PREFACE
-        self._server.greet({SettingsFrame.ENABLE_PUSH: 0})
+        self._greet_server()
         if upgraded:
             call = self._new_call(1)
-            server = self._open_stream(call)
-            assert server is not None
-            call.adopt(server)
+            call.adopt(self._new_server_stream(call))
 
     def step(self) -> Session | None:
         link = self._link
@@ -80,6 +98,7 @@ class Http2(Session):
                 if self._has_preface():
                     self._read(self._caller)
                 self._read(self._server)
+                self._handle_disconnects()
         except Violation as violation:
             if violation.code == Code.ENHANCE_YOUR_CALM:
                 link.rules.counts.refused_connections += 1
@@ -98,6 +117,9 @@ class Http2(Session):
     def idle(self) -> bool:
         return not self._calls[self._caller]
 
+    def has_delayed_request(self) -> bool:
+        return any(call.delay is not None for call in self._calls[self._caller].values())
+
     def close(self) -> None:
         if self._link.draining and self._announced_last == MAX_STREAM_ID:
             self._go_away(self._latest_number)
@@ -112,10 +134,55 @@ class Http2(Session):
             self._awaits_preface = False
         return not self._awaits_preface
 
+    def _greet_server(self) -> None:
+        self._link.server.outbox += PREFACE
+        self._server.greet({SettingsFrame.ENABLE_PUSH: 0})
+
+    def _handle_disconnects(self) -> None:
+        if self._link.server.ended and self._server_takes_more:
+            if self._reconnecting:
+                self._on_server_going_away(GoAwayFrame(0))
+            elif self._should_reconnect():
+                self._reconnect()
+        if self._link.caller.ended and self.has_delayed_request():
+            for call in list(self._calls[self._caller].values()):
+                self._cancel(call, Code.CANCEL)
+
+    def _fault_keeps_server_idle(self) -> bool:
+        """Whether the server has no open stream only because the relay delays or answers calls."""
+        for call in self._calls[self._server].values():
+            if not self._stream_of(call, self._server).closed:
+                return False
+        if self._link.now() < self._caller_busy_until:
+            return True
+        return any(call.has_fault for call in self._calls[self._caller].values())
+
+    def _should_reconnect(self) -> bool:
+        server = self._link.server
+        if server.broken or server.finished or not self._server_takes_more or not self._caller.greeted:
+            return False
+        return self._link.now() >= self._next_reconnect_at and self._fault_keeps_server_idle()
+
+    def _reconnect(self) -> None:
+        """Replaces a server connection that has no open stream. Delayed responses are kept."""
+        self._link.reconnect()
+        self._link.server.outbox.clear()
+        calls = self._calls[self._server]
+        leftover_bytes = sum(len(self._stream_of(call, self._server).data) for call in calls.values())
+        self._server.start_connection(leftover_bytes)
+        calls.clear()
+        self._next_number = 1
+        self._reconnecting = True
+        self._next_reconnect_at = self._link.now() + _MIN_IDLE_TIMEOUT_S
+        self._greet_server()
+        for payload in self._caller.pending_pings:
+            self._caller.acknowledge_ping(payload)
+        self._caller.pending_pings.clear()
+
     def _pass_on_ends(self) -> None:
         caller, server = self._link.caller, self._link.server
         calls = self._calls[self._caller].values()
-        if caller.ended:
+        if caller.ended and not self._cancelled:
             # A caller that only shuts down its sending side still gets the answers that need nothing more.
             server.finished = not any(call.server and call.caller.data for call in calls)
         if server.ended:
@@ -123,7 +190,7 @@ class Http2(Session):
                 complete = call.answers_itself or (call.server is not None and call.server.ended)
                 if complete and not call.caller.finished and not caller.ended:
                     return
-            raise Reset if server.broken else Close
+            raise Reset if server.broken and not self._reconnecting else Close
 
     def _read(self, leg: Leg) -> None:
         if not leg.peer.inbox:
@@ -131,6 +198,10 @@ class Http2(Session):
         calls = self._calls[leg]
         for frame, headers in leg.frames():
             if frame.stream_id == 0:
+                may_be_idle_timeout = isinstance(frame, GoAwayFrame) and frame.error_code in _IDLE_CODES
+                if may_be_idle_timeout and leg is self._server and self._should_reconnect():
+                    self._reconnect()
+                    return
                 self._on_connection_frame(leg, frame)
             elif (call := calls.get(frame.stream_id)) is not None:
                 self._on_stream_frame(leg, call, frame, headers)
@@ -147,7 +218,7 @@ class Http2(Session):
             return  # The trailers of a call that is over.
         if self._announced_last is not None and number > self._announced_last:
             return
-        if len(self._calls[self._caller]) >= MAX_STREAMS:
+        if len(self._calls[self._caller]) - len(self._cancelled) >= MAX_STREAMS:
             self._latest_number = number
             self._link.rules.counts.refused_streams += 1
             self._caller.send_reset(number, Code.REFUSED_STREAM)
@@ -159,7 +230,7 @@ class Http2(Session):
     def _on_stream_frame(self, leg: Leg, call: Call, frame: Frame, headers: Headers) -> None:
         stream = self._stream_of(call, leg)
         self._ready[call] = None
-        is_open = not stream.ended and stream.reset_code is None
+        is_open = stream.receiving
         if isinstance(frame, DataFrame):
             if is_open and stream.head is None:
                 raise Violation(Code.PROTOCOL_ERROR)
@@ -174,31 +245,66 @@ class Http2(Session):
             stream.window += frame.window_increment
         elif isinstance(frame, RstStreamFrame):
             if leg is self._caller:
-                call.step()  # What came before the reset still reaches the server.
-                stream.reset_code = frame.error_code
-                self._remove(call, frame.error_code)
+                self._cancel(call, frame.error_code)
             elif stream.reset_code is None:
                 stream.reset_code = frame.error_code
+
+    def _cancel(self, call: Call, code: int) -> None:
+        """Passes the caller's cancellation on: at once, or later if the request was delayed."""
+        if call in self._cancelled:
+            return
+        call.caller.abandoned = True
+        is_over = call.step()  # What came before the cancellation still reaches the server.
+        is_full = len(self._cancelled) >= MAX_CANCELLED_CALLS or self._caller.buffered > MAX_CANCELLED_BYTES
+        if call.delay is None or is_over or is_full:
+            self._remove(call, code)
+            return
+        call.delay.record_cancellation()
+        self._cancelled[call] = code
+        self._wake(call)
+
+    def _on_ping(self, leg: Leg, other: Leg, frame: PingFrame) -> None:
+        payload = frame.opaque_data
+        if "ACK" in frame.flags:
+            if payload in other.pending_pings:
+                other.pending_pings.remove(payload)
+                other.send(frame)
+            return
+        is_due_to_fault = False
+        if leg is self._caller:
+            # gRPC clients ping after DATA to measure bandwidth, and during calls as a keepalive. A server
+            # that knows of neither closes the connection with "too_many_pings".
+            self._step_calls()
+            follows_own_data = leg.sent_data and not other.received_data
+            is_due_to_fault = follows_own_data or (self._fault_keeps_server_idle() and not self._queued)
+            leg.sent_data = other.received_data = False
+        if is_due_to_fault or len(leg.pending_pings) >= _MAX_PENDING_PINGS:
+            leg.acknowledge_ping(payload)
+        else:
+            leg.pending_pings.append(payload)
+            other.send(frame)
 
     def _on_connection_frame(self, leg: Leg, frame: Frame) -> None:
         other = self._server if leg is self._caller else self._caller
         if isinstance(frame, WindowUpdateFrame):
             leg.window += frame.window_increment
         elif isinstance(frame, PingFrame):
-            other.send(frame)
+            self._on_ping(leg, other, frame)
         elif isinstance(frame, SettingsFrame) and "ACK" not in frame.flags:
             if growth := leg.apply_settings(frame.settings):
                 for call in self._calls[leg].values():
                     self._stream_of(call, leg).window += growth
                     self._ready[call] = None
             if leg is self._server:
+                self._reconnecting = False
                 self._mirror({key: frame.settings[key] for key in _MIRRORED if key in frame.settings})
         elif isinstance(frame, GoAwayFrame):
             if leg is self._server:
                 self._on_server_going_away(frame)
             else:
                 self._step_calls()
-                other.send(GoAwayFrame(0, 0, frame.error_code, frame.additional_data))
+                if not self.has_delayed_request():
+                    other.send(GoAwayFrame(0, 0, frame.error_code, frame.additional_data))
 
     def _mirror(self, settings: dict[int, int]) -> None:
         limit = SettingsFrame.MAX_CONCURRENT_STREAMS
@@ -218,7 +324,8 @@ class Http2(Session):
         self._server_takes_more = False
         self._go_away(self._latest_number, frame.error_code, frame.additional_data)
         for call in list(self._calls[self._caller].values()):
-            unprocessed = call.server is None or call.server.number > frame.last_stream_id
+            server = call.server
+            unprocessed = server is None or (server.number > frame.last_stream_id and not server.closed)
             if unprocessed and not call.answers_itself:
                 call.caller.reset(Code.REFUSED_STREAM)
                 self._remove(call)
@@ -237,7 +344,9 @@ class Http2(Session):
                 call = next(iter(blocked))
                 del blocked[call]
                 self._step_call(call)
-        while self._ready:
+        while self._ready or (self._queued and self._server_has_room()):
+            if not self._ready:
+                self._wake(next(iter(self._queued)))
             ready, self._ready = self._ready, {}
             for call in ready:
                 self._step_call(call)
@@ -246,7 +355,7 @@ class Http2(Session):
         if call.caller.number not in self._calls[self._caller]:
             return
         if call.step():
-            self._remove(call)
+            self._remove(call, self._cancelled.get(call, Code.CANCEL))
         for stream in call.blocked:
             if stream.window > 0:
                 self._blocked[stream.leg][call] = None
@@ -260,9 +369,22 @@ class Http2(Session):
         self._ready[call] = None
         return call
 
-    def _open_stream(self, call: Call) -> Stream | None:
+    def _server_has_room(self) -> bool:
+        """The caller cannot keep to the server's limit alone, because it does not count cancelled calls."""
+        if self._reconnecting:
+            return False
+        return not self._cancelled or len(self._calls[self._server]) < self._server.max_streams
+
+    def _open_stream(self, call: Call) -> Generator[None, None, Stream | None]:
+        while self._server_takes_more and not self._server_has_room():
+            self._queued[call] = None
+            yield
+        self._queued.pop(call, None)
         if not self._server_takes_more or self._link.server.finished:
             return None
+        return self._new_server_stream(call)
+
+    def _new_server_stream(self, call: Call) -> Stream:
         stream = Stream(self._server, self._next_number)
         self._next_number += 2
         self._calls[self._server][stream.number] = call
@@ -274,8 +396,12 @@ class Http2(Session):
     def _remove(self, call: Call, code: int = Code.CANCEL) -> None:
         call.close(code)
         del self._calls[self._caller][call.caller.number]
-        if call.server is not None:
+        if call.server is not None and self._calls[self._server].get(call.server.number) is call:
             del self._calls[self._server][call.server.number]
+        if call.has_fault:
+            self._caller_busy_until = self._link.now() + PATIENCE_S
+        self._queued.pop(call, None)
+        self._cancelled.pop(call, None)
         for blocked in self._blocked.values():
             blocked.pop(call, None)
 

@@ -283,6 +283,33 @@ def test_a_delay_may_outlast_the_servers_idle_timeout(farewell: bytes) -> None:
     assert (link.reconnects, link.server_gets(), link.caller_gets()) == (1, GET, OK)
 
 
+def test_a_connection_stays_usable_after_a_response_was_delayed_past_the_idle_timeout() -> None:
+    link = FakeLink(rule("response", delay_ms=10_000))
+    link.caller_sends(GET)
+    link.server_sends(OK)
+    link.ends(link.server)
+    link.wait(10)
+    assert (link.server_gets(), link.caller_gets(), link.caller.finished) == (GET, OK, False)
+    link.caller_sends(POST)
+    assert (link.reconnects, link.server_gets()) == (1, POST)
+
+
+@pytest.mark.parametrize("answered", [False, True])
+@pytest.mark.parametrize("broken", [False, True])
+def test_a_callers_disconnect_is_delayed_as_long_as_its_request(broken: bool, answered: bool) -> None:
+    link = FakeLink(rule(delay_ms=3000))
+    link.caller_sends(POST)
+    link.wait(1)
+    link.ends(link.caller, broken=broken)
+    link.wait(2)
+    assert (link.server_gets(), link.server.finished, link.outcome) == (POST, False, None)
+    if answered:
+        link.server_sends(OK)
+    else:
+        link.wait(1)
+    assert (link.server.finished, link.outcome) == ((False, "reset") if broken else (True, None))
+
+
 def test_a_server_that_the_relay_kept_idle_closes_a_busy_callers_connection_only_once_it_rests() -> None:
     link = FakeLink(rule(status_code=503))
     link.caller_sends(GET)

@@ -124,6 +124,24 @@ class Pair:
         self.server.send_body(number, body, trailers)
         self.settle()
 
+    def cancel(self, number: int) -> None:
+        self.caller.h2.reset_stream(number, Code.CANCEL)
+        self.settle()
+
+    def ping_reaches_server(self) -> bool:
+        """Sends a ping from the caller, and checks that it is acknowledged."""
+        self.caller.events.clear()
+        self.server.events.clear()
+        self.caller.h2.ping(b"12345678")
+        self.settle()
+        assert self.caller.saw(events.PingAckReceived)
+        return self.server.saw(events.PingReceived)
+
+    def accept_reconnection(self) -> None:
+        self.server = Peer(client=False)
+        self.server.h2.initiate_connection()
+        self.settle()
+
     def arrived(self) -> list[str]:
         return [each.heads[0][":path"] for each in self.server.streams.values() if each.heads]
 
@@ -304,13 +322,194 @@ def test_a_server_that_answers_early_and_stops_the_upload_is_heard_out() -> None
     assert response == Received([dict(OK)], b"enough", ended=True, reset=Code.NO_ERROR)
 
 
-def test_a_call_that_is_cancelled_during_its_delay_never_reaches_the_server() -> None:
-    pair = Pair(rule(delay_ms=100))
-    pair.request()
-    pair.caller.h2.reset_stream(1, Code.CANCEL)
-    pair.settle()
+@pytest.mark.parametrize("body", [b"pay", None], ids=["unary", "stream"])
+@pytest.mark.parametrize("timeout_s", [2, 3, 4])
+def test_a_cancellation_is_delayed_as_long_as_its_request(timeout_s: int, body: bytes | None) -> None:
+    pair = Pair(rule(delay_ms=3000))
+    pair.request(body=body)
+    for second in range(1, timeout_s + 3):
+        pair.wait(1)
+        if second == timeout_s:
+            pair.cancel(1)
+    request = pair.server.streams[1]
+    assert (pair.arrived(), request.data, request.reset) == (["/hit"], body or b"", None)
     pair.wait(1)
-    assert (pair.arrived(), pair.link.counts.affected) == ([], 1)
+    assert (request.reset, pair.link.session.idle(), pair.link.session.buffered) == (Code.CANCEL, True, 0)
+
+
+def test_the_response_to_a_cancelled_call_is_discarded() -> None:
+    pair = Pair(rule(delay_ms=3000))
+    pair.request()
+    pair.wait(1)
+    pair.cancel(1)
+    pair.wait(2)
+    pair.server.h2.send_headers(1, OK)
+    pair.server.send_body(1, b"paid")
+    pair.link.server_sends(pair.server.output())
+    assert (pair.link.caller_gets(), pair.link.session.idle()) == (b"", True)
+
+
+def test_after_the_heal_the_server_has_time_to_act_on_a_cancelled_call() -> None:
+    pair = Pair(rule(delay_ms=60_000))
+    pair.request()
+    pair.wait(10)
+    pair.cancel(1)
+    pair.link.apply()
+    pair.settle()
+    assert (pair.arrived(), pair.server.streams[1].reset) == (["/hit"], None)
+    pair.wait(PATIENCE_S)
+    assert pair.server.streams[1].reset == Code.CANCEL
+
+
+@pytest.mark.parametrize("broken", [False, True])
+def test_a_delayed_call_outlives_its_callers_connection(broken: bool) -> None:
+    pair = Pair(rule(path="/hit", delay_ms=3000))
+    pair.request("/watch")
+    pair.request("/hit")
+    pair.wait(1)
+    pair.link.caller_sends(GoAwayFrame(0).serialize())
+    pair.link.ends(pair.link.caller, broken=broken)
+    pair.wait(2)
+    assert (pair.arrived(), pair.link.server.finished) == (["/watch", "/hit"], False)
+    assert (pair.server.streams[1].reset, pair.server.streams[3].reset) == (Code.CANCEL, None)
+    pair.wait(1)
+    assert pair.link.server.finished
+
+
+def test_cancelled_calls_do_not_exceed_the_servers_limit_on_streams() -> None:
+    pair = Pair(rule(path="/hit", delay_ms=3000))
+    pair.server.h2.update_settings({SettingCodes.MAX_CONCURRENT_STREAMS: 1})
+    pair.request("/hit")
+    pair.wait(1)
+    pair.cancel(1)
+    pair.wait(2)
+    pair.request("/other")
+    assert pair.arrived() == ["/hit"]
+    pair.respond(1)
+    assert pair.arrived() == ["/hit", "/other"]
+
+
+@pytest.mark.parametrize(("bound", "value"), [("MAX_CANCELLED_CALLS", 1), ("MAX_CANCELLED_BYTES", 15_000)])
+def test_cancelled_calls_beyond_a_bound_are_dropped(
+    monkeypatch: pytest.MonkeyPatch, bound: str, value: int
+) -> None:
+    pair = Pair(rule(delay_ms=3000))
+    monkeypatch.setattr(session, bound, value)
+    monkeypatch.setattr(session, "MAX_STREAMS", 1)
+    for number in (1, 3):
+        assert pair.request(f"/{number}", bytes(10_000)).reset is None
+        pair.cancel(number)
+    pair.wait(3)
+    assert pair.arrived() == ["/1"]
+
+
+@pytest.mark.parametrize(
+    "fault", [rule("response", path="/hit", delay_ms=1000), rule(path="/hit", status_code=503, body="down")]
+)
+def test_the_relay_answers_the_ping_that_its_own_data_provoked(fault: HttpRule) -> None:
+    pair = Pair(fault)
+    pair.request("/watch")
+    response = pair.request("/hit")
+    if fault.stage == "response":
+        pair.respond(3, b"late")
+        assert pair.ping_reaches_server()
+        pair.wait(1)
+    assert response.data
+    assert [pair.ping_reaches_server(), pair.ping_reaches_server()] == [False, True]
+    pair.wait(PATIENCE_S)
+    pair.respond(1, b"news")
+    assert pair.ping_reaches_server()
+
+
+def test_the_relay_answers_keepalives_while_the_server_knows_of_no_call() -> None:
+    pair = Pair(rule(delay_ms=1000))
+    pair.request()
+    assert not pair.ping_reaches_server()
+    pair.wait(1)
+    assert pair.ping_reaches_server()
+
+
+@pytest.mark.parametrize(
+    "goaway", [None, GoAwayFrame(0), GoAwayFrame(0, MAX_STREAM_ID), GoAwayFrame(0, 0, Code.INTERNAL_ERROR)]
+)
+def test_a_delay_may_outlast_the_servers_idle_timeout(goaway: GoAwayFrame | None) -> None:
+    pair = Pair(rule(delay_ms=6000))
+    response = pair.request(body=b"pay")
+    for _ in range(2):
+        pair.wait(2)
+        if goaway is None:
+            pair.link.ends(pair.link.server)
+        else:
+            pair.link.server_sends(goaway.serialize())
+        pair.accept_reconnection()
+    pair.wait(2)
+    pair.respond(1, b"paid")
+    assert (pair.server.streams[1].data, response.data, pair.link.reconnects) == (b"pay", b"paid", 2)
+    assert not pair.caller.saw(events.ConnectionTerminated)
+
+
+def test_a_delayed_response_and_unanswered_pings_survive_a_reconnection() -> None:
+    pair = Pair(rule("response", path="/hit", delay_ms=6000))
+    delayed = pair.request("/hit")
+    pair.caller.h2.ping(b"caller's")
+    pair.link.caller_sends(pair.caller.output())
+    pair.link.server_gets()
+    pair.respond(1, b"old")
+    pair.server.h2.ping(b"server's")
+    pair.link.server_sends(pair.server.output() + GoAwayFrame(0, 1).serialize())
+    pair.accept_reconnection()
+    assert (pair.caller.saw(events.PingAckReceived), pair.server.saw(events.PingAckReceived)) == (True, False)
+    later = pair.request("/other")
+    pair.wait(6)
+    pair.respond(1, b"new")
+    assert (delayed.data, later.data, pair.link.session.buffered) == (b"old", b"new", 0)
+
+
+def test_a_delayed_response_arrives_although_the_reconnection_fails() -> None:
+    pair = Pair(rule("response", delay_ms=1000))
+    pair.request()
+    pair.respond(1, b"last")
+    pair.link.ends(pair.link.server)
+    pair.link.ends(pair.link.server, broken=True)
+    assert pair.link.outcome is None
+    pair.link.wait(1)
+    assert (frames(pair.link.caller_gets())[-1].data, pair.link.outcome) == (b"last", "close")
+
+
+def test_a_keepalive_detects_a_server_that_hangs_during_a_reconnection() -> None:
+    pair = Pair(rule(delay_ms=1000))
+    pair.request()
+    pair.link.ends(pair.link.server)
+    pair.link.wait(1)
+    pair.caller.h2.ping(b"12345678")
+    pair.link.caller_sends(pair.caller.output())
+    assert (pair.link.caller_gets(), pair.link.outcome) == (b"", None)
+
+
+def test_an_idle_timeout_is_hidden_only_while_the_relay_answers_for_the_server() -> None:
+    pair = Pair(rule(status_code=503))
+    pair.request()
+    pair.link.ends(pair.link.server)
+    assert pair.link.outcome is None
+    pair.accept_reconnection()
+    pair.wait(PATIENCE_S)
+    pair.link.ends(pair.link.server)
+    assert pair.link.outcome == "close"
+
+
+@pytest.mark.parametrize("still_listens", [False, True])
+def test_delayed_calls_are_refused_if_the_server_is_shutting_down(still_listens: bool) -> None:
+    pair = Pair(rule(delay_ms=6000))
+    pair.request()
+    pair.link.server_sends(GoAwayFrame(0).serialize())
+    if still_listens:
+        pair.accept_reconnection()
+        pair.link.server_sends(GoAwayFrame(0).serialize())
+    else:
+        pair.link.wait(6)
+        pair.link.ends(pair.link.server, broken=True)
+    goaway, reset = frames(pair.link.caller_gets())
+    assert (type(goaway), reset.error_code, pair.link.reconnects) == (GoAwayFrame, Code.REFUSED_STREAM, 1)
 
 
 def test_a_rule_that_ends_releases_the_calls_that_it_delays() -> None:
@@ -360,6 +559,7 @@ def test_draining_warns_the_caller_and_serves_the_calls_under_way() -> None:
 def test_a_servers_end_follows_the_responses_that_are_delayed(broken: bool, outcome: str) -> None:
     pair = Pair(rule("response", delay_ms=100))
     response = pair.request()
+    pair.request("/unanswered")
     pair.respond(1, b"last")
     pair.link.ends(pair.link.server, broken=broken)
     assert pair.link.outcome is None
@@ -437,6 +637,8 @@ def test_arbitrary_frames_neither_crash_the_session_nor_leave_anything_behind(
         link.wait(0.003)
     link.ends(link.caller)
     link.ends(link.server)
+    if link.reconnects:
+        link.ends(link.server)
     assert link.outcome == "close"
     frames(link.caller_gets())
     frames(link.server_gets())

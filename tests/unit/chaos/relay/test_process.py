@@ -171,6 +171,19 @@ def test_a_delayed_request_gets_a_new_connection_if_the_server_closed_the_idle_o
     assert receive(caller, len(OK)) == OK
 
 
+def test_a_delayed_request_reaches_the_server_before_its_callers_reset(bench: Bench) -> None:
+    caller, server = bench.connect()
+    bench.relay.apply(rule(delay_ms=3_600_000))
+    caller.sendall(GET)
+    bench.relay.wait_for_counts(lambda counts: counts.rules[-1].affected)
+    reset(caller)
+    bench.relay.counts()  # The reset arrived before this question.
+    bench.relay.apply()
+    assert receive(server, len(GET)) == GET
+    with pytest.raises(ConnectionResetError):
+        server.recv(1)
+
+
 def test_a_connection_beyond_the_bound_is_reset_and_the_others_go_on(bench: Bench) -> None:
     pairs = [bench.connect() for _ in range(4)]
     with pytest.raises(ConnectionResetError), bench.relay.connect() as extra:
