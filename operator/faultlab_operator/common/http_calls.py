@@ -1,12 +1,23 @@
 """Explains the counts of an HTTP fault, for its status and for the verdict. Pure."""
 
+import re
+from typing import Final
+
 from faultlab.contract.http_calls import HttpCounts
 from faultlab_chaos.contract.http import SKIPPED
 from faultlab_operator.common.formatting import counted, names
 
+_PATH_SYNTAXES: Final = {
+    "a regular expression": re.compile(r"/\(?\.[*+]|\\[dw]|\][*+{]|\$$"),
+    "{...}": re.compile(r"\{.*\}"),
+    "<...>": re.compile(r"<.*>"),
+    ":name": re.compile(r"/:\w"),
+}
+"""Routing syntaxes that `match.path` lacks. Messages name the syntax, since the path may hold a secret."""
 
-def why_none_affected(counts: HttpCounts) -> str:
-    """A clause with the likeliest cause, and what to change."""
+
+def why_none_affected(counts: HttpCounts, path: str | None = None) -> str:
+    """A clause with the likeliest cause, and what to change. `path` is the fault's `match.path`."""
     port = f"port {names([str(each) for each in counts.ports])}"
     if counts.skipped:
         reason = max(counts.skipped, key=counts.skipped.__getitem__)
@@ -17,7 +28,13 @@ def why_none_affected(counts: HttpCounts) -> str:
             "fault's stage; raise `percent`, or let the fault last longer"
         )
     if counts.seen:
-        return f"none of the {counted(counts.seen, 'request')} on {port} met `match` and `callers`"
+        reason = f"none of the {counted(counts.seen, 'request')} on {port} met `match` and `callers`"
+        if counts.seen == 1:
+            reason = f"the only request on {port} did not meet `match` and `callers`"
+        for syntax, pattern in _PATH_SYNTAXES.items():
+            if pattern.search(path or ""):
+                return f"{reason}; `match.path` takes {syntax} literally, so write * for the part that varies"
+        return reason
     return _why_none_seen(counts, port)
 
 

@@ -20,7 +20,8 @@ def affected_nothing(fault: FaultRecord) -> Reason | None:
     """Says why, if the fault was injected and no request was affected."""
     if fault.injected_at is None or fault.http is None or fault.http.affected or fault.http.lost:
         return None
-    return doubts.NO_REQUEST_AFFECTED.about(fault=fault.name, why=why_none_affected(fault.http))
+    path = (fault.spec.get("match") or {}).get("path")
+    return doubts.NO_REQUEST_AFFECTED.about(fault=fault.name, why=why_none_affected(fault.http, path))
 
 
 def relay_doubts(record: RunRecord, timeline: Timeline) -> Iterator[Reason]:

@@ -45,7 +45,8 @@ async def prove(agents: "Agents", fault: HttpFault, scope: Scope, active: bool) 
     if not counts.affected:
         is_unreadable = not counts.seen and bool(counts.tls_connections or counts.other_connections)
         cannot_act = is_unreadable or bool(counts.skipped) or not counts.listening
-        return Proof(False, f"no request was affected: {why_none_affected(counts)}", pending=not cannot_act)
+        reason = why_none_affected(counts, fault.spec.match.path if fault.spec.match else None)
+        return Proof(False, f"no request was affected: {reason}", pending=not cannot_act)
     return Proof(True, describe_requests(counts))
 
 

@@ -7,7 +7,9 @@ from msgspec.structs import replace
 
 from faultlab.contract.http_calls import CallReading, CallsRecord, HttpCounts
 from faultlab.contract.pod_traffic import FaultTraffic
+from faultlab.contract.run import FaultRecord
 from faultlab_operator.common.times import wall_ns
+from faultlab_operator.judge.http_faults import affected_nothing
 from faultlab_operator.judge_run import judge_directory
 
 from tests.unit.operator.judge.sample import MS, S, at
@@ -74,6 +76,24 @@ def test_a_fault_that_affected_no_request_says_why(tmp_path, changes, why):
     document = judged(http_run(ERRORS, counts=replace(NOTHING, **changes)), tmp_path)
     assert (document.verdict, document.doubts) == ("Inconclusive", ("noRequestAffected",))
     assert why in document.reasons[0]
+
+
+@pytest.mark.parametrize(
+    ("path", "literal"),
+    [
+        ("/orders/{id}", "{...}"),
+        ("/orders/<int:id>/items", "<...>"),
+        ("/orders/:id", ":name"),
+        ("/orders/.*", "a regular expression"),
+        ("/orders/[0-9]+", "a regular expression"),
+        ("/v1/orders/*:cancel", None),
+        ("/shop.*", None),
+    ],
+)
+def test_a_path_template_that_matched_nothing_is_explained(path: str, literal: str | None) -> None:
+    fault = FaultRecord("orders", "HttpFault", at(BEGINS), None, None, None)
+    reason = affected_nothing(replace(fault, spec={"match": {"path": path}}, http=replace(NOTHING, seen=1)))
+    assert (f"takes {literal} literally" in str(reason)) if literal else ("literally" not in str(reason))
 
 
 @pytest.mark.parametrize(
