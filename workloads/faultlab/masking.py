@@ -18,6 +18,8 @@ from functools import lru_cache
 from typing import Final, Literal, Self
 from urllib.parse import quote, quote_plus, unquote
 
+from faultlab.command_passwords import find_in_script
+
 PLACEHOLDER: Final = "__MASKED__"
 """Needs no quoting or escaping in a URL, YAML, JSON, CSV, HTML or a shell."""
 SHORTEST_KNOWN: Final = 6
@@ -25,9 +27,10 @@ SHORTEST_KNOWN: Final = 6
 MOST_KNOWN: Final = 10_000
 """Further values, as from a large table of logins, are masked only in their places."""
 
-Syntax = Literal["python", "prose", "text", "config"]
+Syntax = Literal["python", "prose", "text", "script", "config"]
 """Each has the places of the one before it. In `python` only quoted values count; `prose` adds `TOKEN=abc`,
-`text` adds `--token abc`, and `config` adds lines such as `token: abc`."""
+`text` adds `--token abc`, `script` adds `mysql -pabc` and `echo 'token: abc'`, and `config` adds lines such
+as `token = abc`."""
 Span = tuple[int, int]
 Placeholders = Callable[[str, str], str]
 """Returns the placeholder for a secret, given the masked text before it and the secret."""
@@ -85,6 +88,8 @@ _LOGIN: Final = re.compile(
     r"""://([^\s/:"'<>?#\[]{0,2048})"""
     r"""(?::(?!\d+[/?#,'])((?>(?:(?!://)[^\s"<>@]){0,2048})(?:@[^\s/"'<>@,]{0,256}+){0,8}))?@"""
 )
+_GO_DSN: Final = re.compile(r"""(?<![^\s"'=])[\w.-]{1,128}+:(?!//)([^\s"']{1,256})@(?:(?:tcp|unix)?\(|/)""")
+"""The login of Go's MySQL driver, which has no scheme: `app:password@tcp(db:3306)/shop`."""
 _LOGIN_IS_A_TOKEN: Final = re.compile(r"(https?|wss?|nats|rediss?)$", re.I)
 """With these schemes, a login without a password is a token. In `ssh://git@host` it is a user."""
 _TOKEN_AS_USER: Final = re.compile(r"(?=.*\d)[\w.~%=+-]{20,}")
@@ -122,6 +127,26 @@ _OPTIONS: Final = (
     (rf"(?=--){_NAME}[ \t]++", _QUOTED),
     (rf"(?=--){_NAME}[ \t]++(?!-|(?:and|is|needs|or|was)\s)", _BARE),
 )
+_NO_VARIABLE: Final = r"""(?!"?[$`])"""
+_REDIS_SETTING: Final = (
+    r"(?:(?<![\w-])|(?<=\\n))(?P<name>requirepass|masterauth|auth-pass)(?:(?<=-pass) \S++)? ++" + _NO_VARIABLE
+)
+_IN_SCRIPTS: Final = (
+    (rf"(?:-H |--header[ =]){_NAME}:{_NO_VARIABLE}(?!Bearer|Basic|Token)", _BARE),
+    (rf"""(?:-H|--header)[ =]?["']{_NAME}: ?+{_NO_VARIABLE}""", r"""(?P<value>[^\n"'\\$]{1,8192}+)(?!\$)"""),
+    # A header or a line of YAML that is a whole argument, but not a type annotation.
+    (
+        r"""(?:^|["']|\\n) *+(?P<name>[\w-]{1,128}+): (?!str\b|bytes\b|int\b)""",
+        r"""(?![$`|>\[{])""" + _BARE + r"""(?=["']|\\n|$)""",
+    ),
+    (_REDIS_SETTING, _QUOTED),
+    (_REDIS_SETTING, _BARE),
+)
+_SQL_PASSWORD: Final = re.compile(r"(?:identified (?:with \w++ )?by|\w password) '([^'\n]{1,256}+)'", re.I)
+_WRITTEN_FILE: Final = re.compile(
+    r"""\b(?:cat|tee)\b[^\n<]{0,256}+<<-? ?["']?(\w++)[^\n]{0,256}+\n(.*?)(?:^\t*+\1$|\Z)""", re.M | re.S
+)
+"""A here-document with which a script writes a file."""
 _KEY_OF_LINE: Final = rf"^[ \t]*+(?:- |export )?{_NAME}(?:[ \t]*+[:=][ \t]*+|[ \t]++(?=\S++\r?$))"
 _KEY_OF_ENTRY: Final = r"""(?:name|key)"?: ?"?(?P<name>[\w-]{1,128}+)"?,?\s*+"?value"?: ?"""
 _IN_CONFIGURATION: Final = (
@@ -147,7 +172,8 @@ _NAMED_VALUES: Final[dict[Syntax, tuple[tuple[str, str], ...]]] = {
     "python": _IN_ANY_SYNTAX,
     "prose": _IN_ANY_SYNTAX + _ASSIGNMENTS,
     "text": _IN_ANY_SYNTAX + _ASSIGNMENTS + _OPTIONS,
-    "config": _IN_ANY_SYNTAX + _ASSIGNMENTS + _OPTIONS + _IN_CONFIGURATION,
+    "script": _IN_ANY_SYNTAX + _ASSIGNMENTS + _OPTIONS + _IN_SCRIPTS,
+    "config": _IN_ANY_SYNTAX + _ASSIGNMENTS + _OPTIONS + _IN_SCRIPTS + _IN_CONFIGURATION,
 }
 """Pairs of patterns: a name with what follows it, and its value."""
 _SCHEME: Final = re.compile(r"(?:(?:Bearer|Basic|Token) )?")
@@ -242,7 +268,10 @@ class Masker:
     def mask(self, text: str, syntax: Syntax = "text", placeholders: Placeholders | None = None) -> str:
         """Returns the text with a placeholder for each secret."""
         spans = list(self._known_values(text)) if self._forms else []
-        for start, end in (*self._in_urls(text), *self._named_values(text, syntax)):
+        candidates = [*self._in_urls(text), *self._named_values(text, syntax)]
+        if syntax in ("script", "config"):
+            candidates += self._find_in_commands(text)
+        for start, end in candidates:
             if self.accept(text[start:end]):
                 spans.append((start, end))
         return _replaced(text, spans, placeholders)
@@ -255,8 +284,17 @@ class Masker:
         return True
 
     def mask_value(self, name: str, value: str) -> str:
-        """Returns the placeholder if the name is a secret's, and otherwise the value masked as text."""
-        return self.hide(value) if self.is_secret(name) else self.mask(value)
+        """Returns the placeholder if the name is a secret's, and otherwise masks the secrets in the value."""
+        if self.is_secret(name):
+            return self.hide(value)
+        return self.mask_embedded(value, "config" if "\n" in value else "script")
+
+    def mask_embedded(self, text: str, syntax: Syntax) -> str:
+        """Masks an argument or a variable's value, which may be a whole script or configuration file.
+
+        As in a file, a plain word that only `syntax` finds is masked only in its place.
+        """
+        return self.for_a_file().mask(self.mask(text), syntax)
 
     def hide(self, value: str) -> str:
         """Returns the placeholder for a value that is known to be a secret, unless it cannot be one."""
@@ -276,7 +314,18 @@ class Masker:
                 if text.startswith(form, start) and not _is_part_of_a_word(text, start, end):
                     yield start, end
 
+    def _find_in_commands(self, text: str) -> Iterator[Span]:
+        yield from find_in_script(text)
+        for statement in _SQL_PASSWORD.finditer(text):
+            yield statement.span(1)
+        for file in _WRITTEN_FILE.finditer(text):
+            for start, end in self._named_values(file[2], "config"):
+                yield file.start(2) + start, file.start(2) + end
+
     def _in_urls(self, text: str) -> Iterator[Span]:
+        if "@" in text:
+            for login in _GO_DSN.finditer(text):
+                yield login.span(1)
         for login in _LOGIN.finditer(text):
             user, password = login.groups()
             if password is None:

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, Final
 
+from faultlab.command_passwords import find_in_arguments
 from faultlab.contract.locustfile.files import BadFiles, Files, pack
 from faultlab.contract.locustfile.masking import (
     LOCUST_SETTINGS,
@@ -37,6 +38,10 @@ _HARMLESS_HEADERS: Final = frozenset({
 """Any other header may hold a secret, whatever its name."""
 _HEADER_OVERRIDE: Final = re.compile(r"((?:[\w-]+\.)+headers\.([\w-]+)=)(.*)", re.S)
 """As `--set` gives it."""
+_HEADER_OPTION: Final = re.compile(
+    r"(?:-H|--header)[ =]?(?P<name>[\w-]+):(?!\d+$) ?(?:(?:Bearer|Basic|Token) )?(?P<value>.+)"
+)
+"""A header among a program's arguments. Some programs take `-H host:port` instead."""
 _LIKE_A_TOKEN: Final = re.compile(r"(?=.*\d)(?=.*[A-Za-z])\S{12,}")
 _OWN_CODE: Final = ("locustfile", "client")
 """A client has the same fields for its files and variables as a Locust file."""
@@ -130,7 +135,7 @@ def _masked(masker: Masker, node: Any, is_text: bool = False, known: Collection[
             earlier = node["expect"] if isinstance(node.get("expect"), list) else []
             result[field] = _masked_expectations(masker, [*earlier, *value])[len(earlier) :]
         elif field in ("command", "args") and isinstance(value, list):
-            result[field] = _masked_arguments(masker, value)
+            result[field] = _mask_arguments(masker, value, _get_entrypoint(node) if field == "args" else [])
         elif field == "headers" and isinstance(value, Mapping):
             result[field] = {name: _masked_header(masker, str(name), each) for name, each in value.items()}
         elif field in _BY_NAME and isinstance(value, Mapping):
@@ -152,18 +157,35 @@ def _masked_expectations(masker: Masker, expectations: list[Any]) -> list[Any]:
     return result
 
 
-def _masked_arguments(masker: Masker, arguments: list[Any]) -> list[Any]:
+def _get_entrypoint(container: Mapping[str, Any]) -> list[Any]:
+    """Returns the words before a container's `args`. Without a command, guesses them from the image."""
+    if isinstance(command := container.get("command"), list):
+        return command
+    return [re.split("[:@]", str(container.get("image")).rpartition("/")[2])[0]]
+
+
+def _mask_arguments(masker: Masker, arguments: list[Any], entrypoint: list[Any]) -> list[Any]:
+    words = [str(word) for word in (*entrypoint, *arguments)]
+    password_offsets = find_in_arguments(words)
     result = []
-    for before, argument in zip(["", *map(str, arguments)], arguments, strict=False):
+    for index, argument in enumerate(arguments, start=len(entrypoint)):
+        before = words[index - 1] if index else ""
+        header = _HEADER_OPTION.fullmatch(
+            f"{before} {argument}" if before in ("-H", "--header") else words[index]
+        )
         name, equals, value = str(argument).partition("=")
         if not isinstance(argument, str):
             result.append(argument)
+        elif (offset := password_offsets.get(index)) is not None:
+            result.append(argument[:offset] + masker.hide(argument[offset:]))
+        elif header and masker.is_secret(header["name"]):
+            result.append(argument.removesuffix(header["value"]) + masker.hide(header["value"]))
         elif _is_option(before) and masker.is_secret(before) and not argument.startswith("--"):
             result.append(masker.hide(argument))
         elif equals and _is_option(name) and masker.is_secret(name):
             result.append(f"{name}={masker.hide(value)}")
         else:
-            result.append(masker.mask(argument))
+            result.append(masker.mask_embedded(argument, "script"))
     return result
 
 
