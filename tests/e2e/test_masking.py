@@ -71,7 +71,7 @@ CONTAINER = {
     "name": "web",
     "image": "python:3.11-slim",
     "command": ["python", "-c", SERVER],
-    "args": ["--password", "Mk7Argument"],
+    "args": ["--password", "Mk7Argument", "mysqladmin ping -pMk7Script"],
     "env": [
         {"name": "DB_PASSWORD", "value": "Mk7Server"},
         {"name": "DATABASE_URL", "value": "postgres://app:Mk7Database@db/shop"},
@@ -83,7 +83,7 @@ apiVersion: faultlab.dev/v1alpha1
 kind: Scenario
 metadata: {name: careless}
 spec:
-  title: Against https://ann:Mk7Title@shop.invalid
+  title: Against https://ann:Mk7Title@shop.invalid with Mk7Server
   cleanup: never
   systems:
     - apiVersion: apps/v1
@@ -158,6 +158,7 @@ def said_by_the_lab(lab: Lab, namespace: str) -> dict[str, bytes | str]:
         run,
         f"{run}/replay",
         f"{run}/proofs",
+        f"{run}/artifacts",
     ):
         outputs[route] = operator.get(route).content
     return outputs
@@ -178,7 +179,7 @@ def test_no_output_of_a_run_has_a_secret(world_lab: Lab, namespace: str, tmp_pat
     assert ran.returncode == 1, ran.stdout + ran.stderr  # The task `complain` fails.
 
     sent = world_lab.objects("scenarios", namespace)[0]["spec"]
-    assert len(markers_in(json.dumps(sent))) == 13
+    assert len(markers_in(json.dumps(sent))) == 14
     assert "users.csv" in sent["load"]["locustfile"]["packedFiles"]
     outputs = said_by_the_lab(world_lab, namespace) | {"terminal": ran.stdout + ran.stderr}
     outputs |= {file.name: file.read_bytes() for file in out.rglob("*") if file.is_file()}

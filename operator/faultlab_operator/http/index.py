@@ -1,7 +1,7 @@
 """The HTML index of current and past runs with their files: what `templates/index.html` shows."""
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Final
@@ -10,10 +10,10 @@ from aiohttp import web
 from pydantic import ValidationError
 
 from faultlab.contract.run import LiveView, RunSummary, who_leads
-from faultlab.masking import mask_text
 from faultlab_operator.common.formatting import counted
 from faultlab_operator.core.clock import parse_rfc3339
 from faultlab_operator.http.live import LiveViews
+from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.shell import html_page
 from faultlab_operator.loads.dashboards import find_dashboards
 from faultlab_operator.loads.pod import load_pod_name
@@ -63,10 +63,13 @@ class Finished:
 class Index:
     """The page's handler."""
 
-    def __init__(self, services: Services, store: RunStore, live: LiveViews) -> None:
+    def __init__(
+        self, services: Services, store: RunStore, live: LiveViews, masked_scenarios: MaskedScenarios
+    ) -> None:
         self._services = services
         self._store = store
         self._live = live
+        self._masked_scenarios = masked_scenarios
 
     async def page(self, _request: web.Request) -> web.Response:
         stored = await asyncio.to_thread(self._store.runs)
@@ -80,14 +83,14 @@ class Index:
         now = self._services.clock.now()
         return html_page(
             "index.html",
-            running=list(self._running()),
+            running=[run async for run in self._running()],
             finished=[_finished(run, now) for run in over[:MAX_SHOWN]],
             more=max(0, len(over) - MAX_SHOWN),
             locust_url=self._services.settings.locust_url,
             report_file=REPORT_FILE,
         )
 
-    def _running(self) -> Iterable[Running]:
+    async def _running(self) -> AsyncIterator[Running]:
         for obj in self._services.cache.list("Scenario"):
             metadata = obj["metadata"]
             if (obj.get("status") or {}).get("phase") == "Done" or metadata.get("deletionTimestamp"):
@@ -98,7 +101,8 @@ class Index:
                 continue  # the reconciler says so in the log; there is nothing to show
             view = self._live.view(metadata["namespace"], metadata["name"], NO_EVENTS)
             if view is not None:
-                heading = mask_text(scenario.spec.title) or scenario.metadata.name
+                masked = await asyncio.shield(self._masked_scenarios.start(scenario))
+                heading = masked.title or scenario.metadata.name
                 leader = who_leads({each.name: each for each in view.members})
                 yield Running(view, heading, leader or "", self._locust(scenario))
 

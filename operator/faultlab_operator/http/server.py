@@ -102,7 +102,7 @@ def build_pages(
     app.on_shutdown.append(observatory.end)
     app.add_routes(
         [
-            *PageFiles(Index(services, store, live).page).routes(),
+            *PageFiles(Index(services, store, live, observatory.masked_scenarios).page).routes(),
             *Manual().routes(),
             web.get("/healthz", _health),
             web.get("/readyz", _readiness(ready)),

@@ -14,6 +14,7 @@ from pydantic import ValidationError
 from faultlab.contract.run import VerdictDocument
 from faultlab.masking import Masker
 from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.common.masking import Secrets
 from faultlab_operator.core import Key, rfc3339
 from faultlab_operator.errors import BadSpec, OperatorError, StorageError
 from faultlab_operator.faults.agents import Agents
@@ -82,7 +83,7 @@ class ScenarioReconciler:
         if status.seed is None:
             status.seed = random.SystemRandom().randrange(2**32)
         try:
-            run = self._run(scenario)
+            run = await self._run(scenario)
         except StorageError as error:
             return await self._wait_for_room(scenario, error)
         before = progress_of(status)
@@ -199,11 +200,12 @@ class ScenarioReconciler:
         failover = f", failover {status.failover}" if document is not None and status.failover else ""
         await self._services.kube.create_event(obj, kind, f"Verdict{status.verdict}", f"{summary}{failover}")
 
-    def _run(self, scenario: Scenario) -> OngoingRun:
+    async def _run(self, scenario: Scenario) -> OngoingRun:
         uid = scenario.metadata.uid
         if uid not in self._runs:
-            directory = self._store.open(begun(scenario, self._services.clock.now()))
-            self._runs[uid] = OngoingRun(self._services, scenario, directory, self._agents)
+            secrets = await asyncio.to_thread(Secrets, scenario.spec.wire())
+            directory = self._store.open(begun(scenario, self._services.clock.now(), secrets.masker))
+            self._runs[uid] = OngoingRun(self._services, scenario, directory, secrets, self._agents)
         return self._runs[uid]
 
     async def _close_run(self, uid: str) -> None:

@@ -16,7 +16,7 @@ from typing import Any, Final
 import msgspec
 
 from faultlab.contract.run import Headline, RunSummary, VerdictDocument
-from faultlab.masking import mask_text
+from faultlab.masking import Masker
 from faultlab_operator.common.times import format_time, parse_time
 from faultlab_operator.core import Key, Settings
 from faultlab_operator.runs.record import read_verdict
@@ -61,7 +61,7 @@ def beyond(over: Sequence[StoredRun], bounds: Bounds, now: datetime) -> list[Sto
     return gone[::-1]
 
 
-def begun(scenario: Scenario, now: datetime) -> RunSummary:
+def begun(scenario: Scenario, now: datetime, masker: Masker) -> RunSummary:
     """Returns the summary of a run that has just started."""
     metadata = scenario.metadata
     return RunSummary(
@@ -69,7 +69,7 @@ def begun(scenario: Scenario, now: datetime) -> RunSummary:
         name=metadata.name,
         uid=metadata.uid,
         started_at=format_time(now),
-        title=mask_text(scenario.spec.title),
+        title=masker.mask(scenario.spec.title),
         expected_ms=expected_ms(scenario.spec),
     )
 

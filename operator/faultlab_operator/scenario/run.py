@@ -64,10 +64,16 @@ class OngoingRun:
     """Created when the scenario is first reconciled by this process; closed when it is done or deleted."""
 
     def __init__(
-        self, services: Services, scenario: Scenario, directory: Path, agents: Agents | None = None
+        self,
+        services: Services,
+        scenario: Scenario,
+        directory: Path,
+        secrets: Secrets,
+        agents: Agents | None = None,
     ) -> None:
         self.directory = directory
         self.recorder = Recorder(directory)
+        self.recorder.masker = secrets.masker
         self.listening = EventCollector(services, self.recorder)
         self.programs = ProgramCollector(services)
         self.cpu = CpuSampler(agents, lambda: self._pods(scenario))
@@ -102,11 +108,11 @@ class OngoingRun:
         self.transfer = Transfer()
         self._agents = agents
         self._spec = scenario.spec.wire()
-        self.secrets = Secrets(None)
+        self.secrets = secrets
         """See `find_secrets`."""
         self._secret_settings: tuple[str, ...] | None = None
         """What the load has declared; None until it has."""
-        self._secrets_outdated = True
+        self._secrets_outdated = False
         self._services = services
         self._namespace = scenario.metadata.namespace
         self._hurry = contextlib.ExitStack()

@@ -19,7 +19,6 @@ from faultlab.contract.observatory import (
     Spread,
     System,
 )
-from faultlab.masking import mask_text
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.core.keys import key_of
@@ -31,6 +30,7 @@ from faultlab_operator.faults.state import (
     is_healing,
     is_wanted,
 )
+from faultlab_operator.http.masked_scenarios import MaskedScenario, MaskedScenarios
 from faultlab_operator.http.observatory import all_members
 from faultlab_operator.loads.dashboards import find_dashboard
 from faultlab_operator.loads.pod import load_pod_name
@@ -62,15 +62,21 @@ log = logging.getLogger(__name__)
 
 RECENT_MS: Final = 10 * 60 * 1000
 """How long an ended fault or run stays in the lab's snapshot."""
+_NO_SCENARIO: Final = MaskedScenario()
 
 State: TypeAlias = System | Load | Fault | Run | Spread | Holds
 Made = TypeVar("Made")
 
 
 class LabSnapshots:
-    """Builds snapshots of the lab, caching the documents of unchanged objects."""
+    """Builds snapshots of the lab, caching the documents of unchanged objects.
 
-    def __init__(self, services: Services) -> None:
+    A run's title, expectations and descriptions of faults are empty until `masked_scenarios` has masked its
+    Scenario. Without `masked_scenarios`, they stay empty.
+    """
+
+    def __init__(self, services: Services, masked_scenarios: MaskedScenarios | None = None) -> None:
+        self._masked_scenarios = masked_scenarios
         self._services = services
         self._fault_index = FaultIndex(services.cache)
         self._made: dict[Hashable, tuple[object, Any]] = {}
@@ -82,6 +88,10 @@ class LabSnapshots:
         self._used.clear()
         found = [*self._systems(), *self._loads(), *self._faults(), *self._runs()]
         self._made = {what: made for what, made in self._made.items() if what in self._used}
+        if self._masked_scenarios is not None:
+            uids = {state.id for state in found if isinstance(state, Run)}
+            uids |= {state.run for state in found if isinstance(state, Fault) and state.run}
+            self._masked_scenarios.keep_only(uids)
         return found
 
     def load_statuses(self) -> dict[str, LoadStatus]:
@@ -189,16 +199,27 @@ class LabSnapshots:
                 phase = "waiting" if phase == "standing" and status.lifted else phase
             elif is_finished(fault):
                 phase = "refused"
-            version = fault.metadata.resource_version, phase
-            yield self._remembered((fault.kind_name, fault.id), version, _fault, fault, phase)
+            masked = self._get_masked(fault.scenario.uid) if fault.scenario else _NO_SCENARIO
+            version = fault.metadata.resource_version, phase, masked
+            yield self._remembered((fault.kind_name, fault.id), version, _fault, fault, phase, masked)
 
     def _runs(self) -> Iterator[Run]:
         recent_ms = self._services.clock.now().timestamp() * 1000 - RECENT_MS
         for obj in self._services.cache.list("Scenario"):
             version = obj["metadata"].get("resourceVersion")
-            run = self._remembered(("run", key_of(obj)), version, _run, obj)
-            if run is not None and (run.ended_ms is None or run.ended_ms > recent_ms):
-                yield run
+            ended_ms = unix_ms((obj.get("status") or {}).get("endedAt"))
+            if ended_ms is not None and ended_ms <= recent_ms:
+                continue
+            scenario = self._remembered(("scenario", key_of(obj)), version, _parse_scenario, obj)
+            if scenario is None:
+                continue
+            if self._masked_scenarios is not None:
+                self._masked_scenarios.start(scenario)
+            masked = self._get_masked(scenario.metadata.uid) or _NO_SCENARIO
+            yield self._remembered(("run", key_of(obj)), (scenario, masked), _run, scenario, masked)
+
+    def _get_masked(self, uid: str) -> MaskedScenario | None:
+        return None if self._masked_scenarios is None else self._masked_scenarios.get(uid)
 
     def _remembered(self, what: Hashable, version: object, make: Callable[..., Made], *given: Any) -> Made:
         self._used.add(what)
@@ -225,8 +246,9 @@ def _load(id_: str, system: str, pods: tuple[str, ...], status: LoadStatus | Non
     return Load(0, id_, system, pods, status.phase, status.users, status.offered_per_second, page)
 
 
-def _fault(fault: FaultResource, phase: FaultPhase) -> Fault:
+def _fault(fault: FaultResource, phase: FaultPhase, masked: MaskedScenario | None) -> Fault:
     status, kind = fault.status, fault.kind_name
+    description = status.condition("Selected").message if status.is_true("Selected") else ""
     about = fault.spec.selector.system if fault.spec.selector else None
     onsets = tuple(Onset(each.name, unix_ms(each.began_at) or 0) for each in status.onsets)
     # Such a fault begins when it reaches its first member; an earlier time would be drawn as a second band.
@@ -236,7 +258,7 @@ def _fault(fault: FaultResource, phase: FaultPhase) -> Fault:
         id=id_of(Key(kind, fault.metadata.namespace, fault.metadata.name)),
         kind=kind,
         phase=phase,
-        does=status.condition("Selected").message if status.is_true("Selected") else "",
+        does=masked.masker.mask(description, "prose") if masked else "",
         system=id_of(Key(about.kind, fault.target_namespace, about.name)) if about else None,
         members=status.separated or tuple(sorted(FAULTS[kind].touches(fault) if status.conditions else ())),
         makes=makes_of(fault),
@@ -248,26 +270,29 @@ def _fault(fault: FaultResource, phase: FaultPhase) -> Fault:
         ended_ms=unix_ms(status.healed_at),
         verified_ms=unix_ms(status.heal_verified_at),
         run=fault.scenario.uid if fault.scenario else None,
-        message=status.message or "",
+        message=masked.masker.mask(status.message or "", "prose") if masked else "",
         onsets=onsets if fault.spec.triggered else None,
         timing=getattr(fault.spec, "timing", ""),
     )
 
 
-def _run(obj: Object) -> Run | None:
-    """None for one that its model refuses; the reconciler says so in the log."""
+def _parse_scenario(obj: Object) -> Scenario | None:
+    """Returns None for an invalid Scenario, which the reconciler logs."""
     try:
-        scenario = Scenario.parse(obj)
+        return Scenario.parse(obj)
     except ValidationError:
         return None
+
+
+def _run(scenario: Scenario, masked: MaskedScenario) -> Run:
     status, metadata = scenario.status, scenario.metadata
-    expect = [each.entry() for each in scenario.spec.expectations]
+    expect = masked.expectations
     return Run(
         at_ms=0,
         id=metadata.uid,
         namespace=metadata.namespace,
         name=metadata.name,
-        title=mask_text(scenario.spec.title),
+        title=masked.title,
         phase=status.phase or "Pending",
         phases=tuple(
             PhaseSpan(each.name, unix_ms(each.started_at) or 0, unix_ms(each.ended_at))

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Callable
 
 from aiohttp import web
 
+from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.observatory.actions import Actions
 from faultlab_operator.http.observatory.journal import Journal
 from faultlab_operator.http.observatory.lessons import Lessons
@@ -23,7 +24,8 @@ class Observatory:
         settings = services.settings
         page = f"{settings.pages_url}/" if settings.pages_url else ""
         self.journal = self._journal = Journal(secrets.token_hex(4), settings.world, page)
-        self._watcher = Watcher(services, self._journal, store)
+        self.masked_scenarios = MaskedScenarios()
+        self._watcher = Watcher(services, self._journal, store, self.masked_scenarios)
         self.alarms = self._watcher.alarms
         self._stream = Stream(self._journal, self._watcher)
         self._replays = Replays(store)

@@ -15,6 +15,7 @@ from faultlab.contract.observatory import TICK_MS, Gone, LogEnds, Mark, Run, Tic
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults import FAULTS
+from faultlab_operator.http.masked_scenarios import MaskedScenarios
 from faultlab_operator.http.observatory.journal import KEPT_MS, Journal
 from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots, State
 from faultlab_operator.http.observatory.verdicts import Verdicts
@@ -42,10 +43,12 @@ def _warnings(scenario: Object) -> list[str]:
 class Watcher:
     """Feeds the journal until `run` is cancelled. There is one per process."""
 
-    def __init__(self, services: Services, journal: Journal, store: RunStore) -> None:
+    def __init__(
+        self, services: Services, journal: Journal, store: RunStore, masked_scenarios: MaskedScenarios
+    ) -> None:
         self._services = services
         self._journal = journal
-        self._snapshots = LabSnapshots(services)
+        self._snapshots = LabSnapshots(services, masked_scenarios)
         self._shown: dict[tuple[type, str], State] = {}
         self._throughputs: dict[str, Throughput] = {}
         self._logs: dict[tuple[str, str], LogEnds] = {}
@@ -61,6 +64,7 @@ class Watcher:
         self._verdicts = Verdicts(store, self._news.set)
         self._failed = False
         services.members.listen(lambda _: self._news.set())
+        masked_scenarios.listen(self._news.set)
         services.cache.listen(self._notice)
 
     async def run(self) -> None:

@@ -361,3 +361,11 @@ async def test_a_load_that_fails_at_once_is_quoted_before_its_resource_has_caugh
     load["status"] = {"phase": "Starting", "conditions": [{"type": "Ready", "message": "it is starting"}]}
     status = msgspec.structs.replace(lab.hub.status("", "load"), phase="failed", message="the shape raised")
     assert see_load(scenario, lab.cache, status).failed == "the shape raised"
+
+
+async def test_the_stored_title_does_not_repeat_a_secret_of_the_manifest(lab: Lab) -> None:
+    key = await lab.scenario(title="With Mk7Here", description="Set API_TOKEN=Mk7Here")
+    reconciler = ScenarioReconciler(lab.services, lab.store)
+    await reconciler.reconcile(key)
+    await reconciler.close()
+    assert [stored.summary.title for stored in lab.store.runs()] == ["With __MASKED__"]
