@@ -94,6 +94,7 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         "workloads": pods.workload_rows(run.record, run.events),
         "events": sections.event_list(run.events, run.record.members),
         "phases": sections.phase_rows(run.record.phases),
+        "extract_command": reproduce.build_extract_command(verdict),
         "command": reproduce.command(verdict),
         "kubectl_command": reproduce.kubectl_command(verdict),
         "secrets_to_supply": reproduce.secrets_to_supply(verdict),

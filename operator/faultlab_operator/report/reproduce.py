@@ -1,10 +1,16 @@
-"""Produces the manifest and the command that reproduce a run."""
+"""Produces the manifest and the command that reproduce a run.
 
+A report omits containers' commands and the values of their variables, because masking can miss a secret in
+them. The whole manifest is in `verdict.json`.
+"""
+
+import re
 from typing import Any, Final
 
 import yaml
 
 from faultlab.contract.run import SIMULATION, VerdictDocument
+from faultlab.masking import PLACEHOLDER
 from faultlab_operator.common.masking import placeholder_problem
 from faultlab_operator.resources.base import API_VERSION
 
@@ -14,11 +20,22 @@ MAX_LETTERS: Final = 200_000
 OPTIONS: Final = {"embedded": "", SIMULATION: " --world simulation"}
 """The options of `faultlab run`, by the run's world; others are clusters."""
 
+_CONTAINER_OVERRIDE: Final = re.compile(r"(?:env\.|[^=]*\.(?:containers|initContainers)\b)[^=]*=")
+"""The start of a `--set` argument that changes a container."""
+
+
+def build_extract_command(verdict: VerdictDocument) -> str | None:
+    """Returns the command that extracts the manifest from `verdict.json`; None if nothing is omitted."""
+    if not _has_container_values(verdict):
+        return None
+    header = f'apiVersion: "{API_VERSION}", kind: "Scenario", metadata: {{name: .scenario}}'
+    return f"jq '{{{header}, spec: (.settings + {{seed}})}}' verdict.json > {_get_file_name(verdict)}"
+
 
 def command(verdict: VerdictDocument) -> str:
     """Returns the command that runs the manifest, saved under the scenario's name."""
     where = OPTIONS.get(verdict.world, " --world kubernetes")
-    return f"faultlab run {verdict.scenario}.yaml -n {verdict.namespace}{where}"
+    return f"faultlab run {_get_file_name(verdict)} -n {verdict.namespace}{where}"
 
 
 def kubectl_command(verdict: VerdictDocument) -> str | None:
@@ -26,7 +43,7 @@ def kubectl_command(verdict: VerdictDocument) -> str | None:
     if verdict.world in OPTIONS:
         return None
     # A Scenario runs once, so applying it over the finished one would start nothing.
-    return f"kubectl replace --force -n {verdict.namespace} -f {verdict.scenario}.yaml"
+    return f"kubectl replace --force -n {verdict.namespace} -f {_get_file_name(verdict)}"
 
 
 def manifest(verdict: VerdictDocument) -> dict[str, Any]:
@@ -47,8 +64,44 @@ def secrets_to_supply(verdict: VerdictDocument) -> str:
 
 
 def manifest_text(verdict: VerdictDocument) -> str:
-    """Renders the manifest as YAML, truncating a very long one."""
-    text: str = yaml.safe_dump(manifest(verdict), sort_keys=False, allow_unicode=True, width=100)
+    """Renders the manifest as YAML without its containers' values, truncating a very long one."""
+    text: str = yaml.safe_dump(
+        _omit_container_values(manifest(verdict)), sort_keys=False, allow_unicode=True, width=100
+    )
     if len(text) <= MAX_LETTERS:
         return text
     return f"{text[:MAX_LETTERS]}\n# ... too long for this page: `settings` of verdict.json has all of it\n"
+
+
+def _get_file_name(verdict: VerdictDocument) -> str:
+    # The extracted manifest must not overwrite the user's original.
+    return f"{verdict.scenario}-again.yaml" if _has_container_values(verdict) else f"{verdict.scenario}.yaml"
+
+
+def _has_container_values(verdict: VerdictDocument) -> bool:
+    return bool(_omit_container_values(verdict.settings) != verdict.settings)
+
+
+def _omit_container_values(node: Any, in_container: bool = False) -> Any:
+    """Returns a copy with placeholders for containers' commands, variables and probes' headers."""
+    if isinstance(node, list):
+        return [_omit_container_values(item, in_container) for item in node]
+    if not isinstance(node, dict):
+        return node
+    result: dict[str, Any] = {}
+    for field, value in node.items():
+        if in_container and field in ("command", "args"):
+            result[field] = [PLACEHOLDER]
+        elif in_container and field == "value":
+            result[field] = PLACEHOLDER
+        elif field == "set" and isinstance(value, list):
+            result[field] = [_omit_override_value(override) for override in value]
+        else:
+            is_container = in_container or field in ("containers", "initContainers")
+            result[field] = _omit_container_values(value, is_container)
+    return result
+
+
+def _omit_override_value(override: str) -> str:
+    match = _CONTAINER_OVERRIDE.match(override)
+    return match[0] + PLACEHOLDER if match else override
