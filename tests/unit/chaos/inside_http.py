@@ -1,6 +1,5 @@
 """HTTP faults on real connections. Run by test_in_namespaces.py inside namespaces of its own."""
 
-import asyncio
 import http.client
 import http.server
 import os
@@ -98,24 +97,20 @@ class Lab:
         return HttpInjection(name, lease_ms, (RelayedPod(self.pod.ref, PORT, with_loopback),), rule, **fields)
 
     async def inject(self, *injections: wire.AnyInjection, owner: str = OWNER) -> None:
-        deadline = time.monotonic() + 4 * TIMEOUT_S
-        while True:
-            states = await self.node.put(owner, *injections)
-            if all(state.applied for state in states):
-                return
-            assert time.monotonic() < deadline, states
-            await asyncio.sleep(0.05)
+        await until(
+            lambda: self.node.put(owner, *injections),
+            holds=lambda states: all(state.applied for state in states),
+            within_s=20,
+        )
 
     async def state(self, holds=lambda _: True, name="f") -> wire.InjectionState:
         """Waits for a state with this property, also of an injection that has ended."""
-        deadline = time.monotonic() + TIMEOUT_S
-        while True:
+
+        async def read_state() -> wire.InjectionState:
             status = await self.node.ask(wire.InjectionsStatus, "GET", "/v1/injections")
-            state = [each for each in (*status.ended, *status.injections) if each.id == name][-1]
-            if holds(state):
-                return state
-            assert time.monotonic() < deadline, state
-            await asyncio.sleep(0.02)
+            return [state for state in (*status.ended, *status.injections) if state.id == name][-1]
+
+        return await until(read_state, holds=holds)
 
     async def leftovers(self) -> list[str]:
         found = await self.node.ask(wire.Leftovers, "GET", "/v1/leftovers")

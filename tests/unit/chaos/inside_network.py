@@ -539,13 +539,16 @@ async def test_a_pods_own_connections_show_a_delay_or_a_cut(lab: NetworkLab, out
     ):
         client.setblocking(False)
         client.connect_ex(listener.getsockname())
-        deadline, request = time.monotonic() + 20, traffic.WatchConnections(a.ref, 700)
-        while True:
+        request = traffic.WatchConnections(a.ref, 700)
+
+        async def watch_connection():
             seen = await lab.post("", "/v1/traffic/connections", request, traffic.SeenConnections)
-            (own,) = (each for each in seen.connections if each.port == listener.getsockname()[1])
-            if own.unanswered if cut else own.round_trip_ms:
-                break
-            assert time.monotonic() < deadline, own
+            (own,) = (
+                connection for connection in seen.connections if connection.port == listener.getsockname()[1]
+            )
+            return own
+
+        own = await until(watch_connection, holds=lambda own: own.unanswered if cut else own.round_trip_ms)
     assert (own.address, own.round_trip_ms >= 99) == (HOST, not cut)
 
 

@@ -3,7 +3,6 @@
 Runs only inside namespaces made for it (see test_in_namespaces.py): everything goes with them.
 """
 
-import asyncio
 import json
 import os
 import shutil
@@ -11,7 +10,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -29,6 +27,8 @@ from faultlab_chaos.contract.wire import DropRule, PartitionInjection, PodRef, W
 from faultlab_chaos.injectors import nftables
 from faultlab_chaos.injectors.partition.tables import Partitions
 from faultlab_chaos.injectors.subject import TIMEOUT_S
+
+from tests.support.polling import until, wait_until
 
 T = TypeVar("T")
 KEY = "a-key-for-tests-only"
@@ -54,10 +54,7 @@ class Pod:
         self.process = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
         self._thread = ThreadPoolExecutor(1)
         own = os.stat("/proc/self/ns/net").st_ino
-        deadline = time.monotonic() + TIMEOUT_S
-        while os.stat(f"/proc/{self.process.pid}/ns/net").st_ino == own:
-            assert time.monotonic() < deadline, "unshare --net did not make a network"
-            time.sleep(0.002)
+        wait_until(lambda: os.stat(f"/proc/{self.process.pid}/ns/net").st_ino != own, "a new network")
         self._connect()
         self.write_state()
 
@@ -84,10 +81,7 @@ class Pod:
         """Another process in this pod's network. The caller ends it."""
         network = f"/proc/{self.process.pid}/ns/net"
         made = subprocess.Popen(["nsenter", f"--net={network}", "sleep", "infinity"])
-        wanted, deadline = os.stat(network).st_ino, time.monotonic() + TIMEOUT_S
-        while os.stat(f"/proc/{made.pid}/ns/net").st_ino != wanted:
-            assert time.monotonic() < deadline, "nsenter did not enter"
-            time.sleep(0.002)
+        wait_until(lambda: os.path.samefile(f"/proc/{made.pid}/ns/net", network), "nsenter has entered")
         return made
 
     def tables(self) -> set[str]:
@@ -204,17 +198,14 @@ class Node:
             self.end_agent(signal.SIGKILL)
         self._options = options
         self._spawn_agent()
-        deadline = time.monotonic() + 3 * TIMEOUT_S
-        while True:
-            assert self.agent is not None
-            assert self.agent.poll() is None, "the agent ended at its start"
-            assert time.monotonic() < deadline, "the agent does not answer"
-            try:
-                async with self.http.get(f"{URL}/healthz") as answer:
-                    assert answer.status == 200
-                    return
-            except aiohttp.ClientError:
-                await asyncio.sleep(0.02)
+        status = await until(self._fetch_health, "the agent answers", ignoring=aiohttp.ClientError)
+        assert status == 200
+
+    async def _fetch_health(self) -> int:
+        assert self.agent is not None
+        assert self.agent.poll() is None, "the agent ended at its start"
+        async with self.http.get(f"{URL}/healthz") as answer:
+            return answer.status
 
     def agent_size(self) -> tuple[int, int]:
         """Resident memory in kB, and open descriptors."""

@@ -6,7 +6,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -20,6 +19,7 @@ from faultlab_cli.doctor.programs import program_checks
 from tests.support import ROOT
 from tests.support.free_ports import free_port
 from tests.support.platforms import needs_linux
+from tests.support.polling import MAX_WAIT_S, wait_until
 
 TOOLS = ("docker", "kind", "kubectl", "helm")
 NEEDED = (
@@ -362,12 +362,9 @@ def test_up_leads_to_the_three_systems_with_kubectl_and_a_browser(bench: Bench) 
 
 def test_an_interrupted_creation_leaves_no_half_made_cluster(bench: Bench) -> None:
     process = bench.start("up", SLOW="1")
-    deadline = time.monotonic() + 20
-    while not (bench.state / "creating").exists():
-        assert time.monotonic() < deadline, "the creation never began"
-        time.sleep(0.02)
+    wait_until((bench.state / "creating").exists, "the creation begins")
     os.killpg(process.pid, signal.SIGINT)  # as a terminal does: the whole group
-    output, _ = process.communicate(timeout=20)
+    output, _ = process.communicate(timeout=MAX_WAIT_S)
     assert process.returncode == 130
     assert bench.calls("kind delete cluster --name faultlab")
     assert not (bench.state / "clusters").exists()

@@ -482,16 +482,12 @@ def test_leases_of_etcd_follow_the_monotonic_clock_and_not_the_wall_clock(
     command += [f"--advertise-client-urls={client}", f"--initial-advertise-peer-urls={peer}"]
     server = started(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
 
+    def post(path: str, body: object) -> dict[str, str]:
+        with urlopen(f"{client}/v3/{path}", json.dumps(body).encode(), timeout=MAX_WAIT_S) as answer:
+            return json.load(answer)
+
     def ask(path: str, **body: object) -> dict[str, str]:
-        deadline = time.monotonic() + 60
-        while True:
-            try:
-                with urlopen(f"{client}/v3/{path}", json.dumps(body).encode(), timeout=MAX_WAIT_S) as answer:
-                    found: dict[str, str] = json.load(answer)
-                    return found
-            except OSError:
-                assert time.monotonic() < deadline
-                time.sleep(0.05)
+        return wait_until(lambda: post(path, body), "etcd answers", ignoring=OSError)
 
     lease = ask("lease/grant", TTL=600)["ID"]
     with injector(server.pid) as agent:
