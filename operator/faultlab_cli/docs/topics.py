@@ -167,12 +167,9 @@ def _definitions(topic: str, pages: Sequence[Page]) -> Iterator[Place]:
 def _sections_with_words(topic: str, pages: Sequence[Page]) -> list[Place]:
     """Finds the headings that have all words of the topic: titles of pages first, then the shortest."""
     wanted = set(_stems(topic))
-    found = [
-        (page, mark)
-        for page in pages
-        for mark in page.marks()
-        if wanted and wanted <= set(_stems(mark.title))
-    ]
+    found = []
+    for page in pages:
+        found += [(page, mark) for mark in page.marks() if wanted and wanted <= set(_stems(mark.title))]
     found.sort(key=lambda place: 0 if place[1].level == 1 else len(_stems(place[1].title)))
     return [_section(page, mark) for page, mark in found]
 

@@ -34,7 +34,8 @@ def exercises_on(topic: str) -> list[Listed]:
 def _mentions(text: str, topic: str) -> bool:
     """Whether each word of the topic is a word of the text, or begins one."""
     words, wanted = set(words_of(text)), key_of(topic)
-    return bool(wanted) and all(
-        start in words or (len(start) >= MIN_PREFIX_LENGTH and any(word.startswith(start) for word in words))
-        for start in wanted
-    )
+    for prefix in wanted:
+        begins_word = len(prefix) >= MIN_PREFIX_LENGTH and any(word.startswith(prefix) for word in words)
+        if prefix not in words and not begins_word:
+            return False
+    return bool(wanted)

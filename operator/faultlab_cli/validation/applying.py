@@ -27,7 +27,8 @@ def read_checked(
         errors = []
         for file in files_in(path):
             try:
-                found += [part for manifest in read_file(file) for part in _unpack_list(manifest)]
+                for manifest in read_file(file):
+                    found += _unpack_list(manifest)
             except CliError as error:
                 errors.append(str(error))
         if not found and not errors:

@@ -52,8 +52,11 @@ def changed_paths(before: Any, after: Any, path: FieldPath = ()) -> Iterator[Fie
 
 def _options_behind(mistake: Mistake, options: Mapping[FieldPath, str]) -> list[str]:
     fields = (mistake.path, *mistake.inputs)
-    causes = [option for path, option in options.items() if any(starts_with(field, path) for field in fields)]
-    return list(dict.fromkeys(causes))
+    causes = []
+    for path, option in options.items():
+        if option not in causes and any(starts_with(field, path) for field in fields):
+            causes.append(option)
+    return causes
 
 
 def _line_of_mistake(manifest: Manifest, mistake: Mistake) -> int | None:

@@ -57,12 +57,12 @@ class _ManifestCheck:
         unreliable = [*(mistake.path for mistake in mistakes), *meant, *self._unknown_values]
         # A misspelt field is one mistake, although the field that was meant is missing as well.
         explained = [*meant, *self._unknown_values]
-        reported = [
-            mistake
-            for mistake in mistakes
-            if mistake.cause is not Cause.MISSING_FIELD
-            or not any(starts_with(path, mistake.path) for path in explained)
-        ]
+        reported = []
+        for mistake in mistakes:
+            is_missing = mistake.cause is Cause.MISSING_FIELD
+            if is_missing and any(starts_with(path, mistake.path) for path in explained):
+                continue
+            reported.append(mistake)
         return [*reported, *broken_rules(self._structure.valid_nodes, unreliable)]
 
     def _report(self, path: FieldPath, message: str, cause: Cause = Cause.WRONG_VALUE) -> None:

@@ -78,12 +78,12 @@ async def probe(
 
 def _ways(edges: Collection[Edge], pods: Mapping[str, PodAt]) -> frozenset[Way]:
     """Returns a path for each edge between running pods and each address family that both ends have."""
-    return frozenset(
-        Way(edge, address)
-        for edge in edges
-        if edge.source in pods and edge.target in pods
-        for address in ways(pods[edge.source].addresses, pods[edge.target].addresses)
-    )
+    paths = set()
+    for edge in edges:
+        if edge.source in pods and edge.target in pods:
+            for address in ways(pods[edge.source].addresses, pods[edge.target].addresses):
+                paths.add(Way(edge, address))
+    return frozenset(paths)
 
 
 async def _open(
@@ -148,22 +148,17 @@ async def _collect(
     by_node: dict[str, list[str]] = {}
     for name in sockets:
         by_node.setdefault(pods[name].node, []).append(name)
-    collected = await asyncio.gather(
-        *(
-            agents.collect_probes(
-                node,
-                CollectProbes(
-                    socket_ids=tuple(sockets[name].socket_id for name in names),
-                    wait_ms=wait_ms,
-                    expected=tuple(
-                        nonce for nonce in expected if pods[nonces[nonce].edge.target].node == node
-                    ),
-                ),
-            )
-            for node, names in by_node.items()
+    calls = []
+    for node, names in by_node.items():
+        request = CollectProbes(
+            socket_ids=tuple(sockets[name].socket_id for name in names),
+            wait_ms=wait_ms,
+            expected=tuple(nonce for nonce in expected if pods[nonces[nonce].edge.target].node == node),
         )
-    )
-    arrived = {nonce for answer in collected for some in answer.received.values() for nonce in some}
+        calls.append(agents.collect_probes(node, request))
+    arrived: set[str] = set()
+    for answer in await asyncio.gather(*calls):
+        arrived.update(*answer.received.values())
     return arrived & set(nonces)
 
 

@@ -130,11 +130,10 @@ def _guard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[
 def _dashboard(comparison: LockComparison, image: str, pulls: PullPolicies) -> list[Object]:
     """Builds the children of Locust's dashboard. It has no part in the history, so it may restart."""
     metadata, labels = comparison.metadata, labels_of(comparison, DASHBOARD)
-    backends = {
-        pod: backend.name
-        for backend in comparison.spec.backends
-        for pod in locker_names(metadata.name, backend).values()
-    }
+    backends = {}
+    for backend in comparison.spec.backends:
+        for pod_name in locker_names(metadata.name, backend).values():
+            backends[pod_name] = backend.name
     config_name = f"{dashboard_name(metadata.name)}-config"
     container = {
         "name": DASHBOARD,
