@@ -137,10 +137,10 @@ def _log_ends(checkpoint: RunEvent) -> LogEnds | None:
     return None if checkpoint.index is None else LogEnds(applied=checkpoint.index)
 
 
-def _infer_role(member: str, event: RunEvent) -> str | None:
-    """Returns the role that follows from a change of the member's leader; None if it knows no leader."""
+def _infer_role(member: str, old_role: str, event: RunEvent) -> str | None:
+    """Returns the role after a change of the member's leader; None for a leader that has just given up."""
     if event.type == "LeaderLost":
-        return None
+        return None if old_role == "leader" else old_role
     return "leader" if is_election(event) or event.leader == member else "follower"
 
 
@@ -153,7 +153,7 @@ def _after(view: MemberView, event: RunEvent, is_led: bool) -> MemberView:
     # A user's client reports only who leads, so these roles must not outlast the view that they came from.
     changes_leader = event.type in ("RoleChanged", "LeaderLost", "LeaderKnown") or is_election(event)
     if changes_leader and event.role is None and role in ("leader", "follower"):
-        role = _infer_role(view.name, event)
+        role = _infer_role(view.name, role, event)
     if event.type == "RoleChanged":
         leader = event.leader
     elif event.type == "LeaderLost":

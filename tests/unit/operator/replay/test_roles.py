@@ -15,6 +15,7 @@ AT = "2026-01-01T00:00:00.000000Z"
         ([], "leader"),
         ([("LeaderLost", None)], None),
         ([("RoleChanged", "b")], "follower"),
+        ([("RoleChanged", "b"), ("LeaderLost", None)], "follower"),
         ([("LeaderLost", None), ("LeaderKnown", "b")], "follower"),
         ([("RoleChanged", "b"), ("LeaderElected", "a")], "leader"),
     ],
