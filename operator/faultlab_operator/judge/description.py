@@ -40,7 +40,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
     headline = told.story.headline
     if any(check.check == AUDIT.name for check in failures(checks)):
         headline = tuple(filter(None, (lesson.happened, lesson.cause)))
-    elif any(occurred(check) for check in checks) or not headline:
+    elif any(occurred(check) for check in checks) or run.kept.skipped or not headline:
         headline = tuple(filter(None, (lesson.cause, lesson.happened)))
 
     own_tables = [table for section in sections for table in section.tables]

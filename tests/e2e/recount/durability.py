@@ -120,3 +120,25 @@ def stale_reads(run: Run) -> float:
 @figure("stalestRead")
 def stalest_read(run: Run) -> float:
     return max(stale_by(run).values(), default=0) / 10**6
+
+
+@rule(r"<name> is missing <n> acknowledged writes? that another member has")
+def count_skipped_writes(run: Run, match: re.Match[str]) -> Values:
+    """Counts the writes that only other members show, and that precede one which this member shows."""
+    final = next(line["value"] for line in run.history if line["f"] == "finalReads")
+    own: set[int] = set()
+    others: set[int] = set()
+    for read in (*succeeded(run, "read"), *succeeded(run, "poll")):
+        shown = own if read.member == match[1] else others
+        if read.invoke["f"] == "poll" and read.start >= final["beganNs"]:
+            shown.update(value for _, value in pairs_of(read))
+        elif read.completion and read.start >= final["lastPartNs"]:
+            shown.update(values_in(read.completion["value"]["ranges"]))
+    writes = [*succeeded(run, "add"), *succeeded(run, "send")]
+    latest: Counter[str] = Counter()
+    for write in writes:
+        if write.invoke["value"] in own:
+            latest[write.invoke["key"]] = max(latest[write.invoke["key"]], write.start)
+    lacking = others - own
+    earlier = [write for write in writes if write.latest_end < latest[write.invoke["key"]]]
+    yield match[1], sum(write.invoke["value"] in lacking for write in earlier)

@@ -6,14 +6,14 @@ gone, since when, and who had acknowledged them.
 
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
 
 from msgspec.structs import replace
 
-from faultlab.contract.lesson import Figure
+from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.own_client import CLIENT_WORKLOADS
 from faultlab.contract.run import CheckRecord
 from faultlab.history.operations import Operation
@@ -24,10 +24,10 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.linearizability import as_evidence
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import MAX_SHOWN, Covered, Kept, Staleness
-from faultlab_operator.judge.lost_writes.key_types import StaleRead
+from faultlab_operator.judge.lost_writes.key_types import StaleRead, end_of
 from faultlab_operator.judge.lost_writes.losses import Losses
 from faultlab_operator.judge.own_client.workloads import COLLECTIONS
-from faultlab_operator.systems.damage import counted_damage
+from faultlab_operator.systems.damage import counted_damage, onsets
 
 NOT_SEEN_AGAIN: Final = "notSeenAgain"
 """In the evidence of a pass: the number of writes of which nobody can tell whether they were lost."""
@@ -53,6 +53,8 @@ class DurabilityChecks:
         name, started = "acknowledgedWritesKept", time.perf_counter()
         kept = self.run.kept
         elapsed_ms = (time.perf_counter() - started) * 1000
+        if not self.lost.total and kept.skipped:
+            return _describe_divergence(CheckRecord(name, "fail", kept.judged, elapsed_ms), kept.skipped)
         if not self.lost.total and (doubt := self._why_unknown(kept)):
             return CheckRecord(name, "unknown", kept.judged, elapsed_ms, doubt)
         message = "the last reads show every acknowledged write, or what was written later"
@@ -182,6 +184,26 @@ class DurabilityChecks:
             "afterHeal": sum(1 for write in gone if self._after_a_heal(write)),
             "acknowledgedBy": dict(Counter(write.last_member or "?" for write in gone)),
         }
+
+
+def _describe_divergence(record: CheckRecord, skipped: Mapping[str, Sequence[Operation]]) -> CheckRecord:
+    """Adds the message, damage and evidence for the writes that diverged members have skipped."""
+    clauses = []
+    by_index: dict[int, Operation] = {}
+    for member, member_writes in sorted(skipped.items()):
+        count = counted(len(member_writes), "acknowledged write")
+        clauses.append(f"{member} is missing {count} that another member has")
+        by_index.update((write.index, write) for write in member_writes)
+    writes = sorted(by_index.values(), key=end_of)
+    damage = Damage(len(writes), "count", names(clauses), onsets(write.completed for write in writes))
+    subject = "It" if len(skipped) == 1 else "Each"
+    message = f"{damage.clause}: {_span(writes)}. {subject} has later writes, and has stopped catching up"
+    evidence = {
+        "operations": [as_evidence(write) for write in writes[:MAX_SHOWN]],
+        "count": len(writes),
+        "diverged": sorted(skipped),
+    }
+    return replace(record, message=message, evidence=evidence, damage=damage)
 
 
 def _stale_evidence(found: StaleRead) -> dict[str, Any]:

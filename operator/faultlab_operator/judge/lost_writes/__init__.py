@@ -10,7 +10,7 @@ A write whose outcome nobody knows may take effect at any later time, or never.
 from array import array
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from heapq import merge
 from operator import attrgetter
@@ -91,6 +91,9 @@ class Kept(NamedTuple):
     """Why there may be a loss although none is proven; empty if the other fields say it all."""
     excused: int = 0
     """Missing messages that dequeues with an unknown outcome may have taken."""
+    skipped: Mapping[str, Sequence[Operation]] = {}
+    """The acknowledged writes that each diverged member lacks, although it has later ones and has stopped
+    catching up. Another member has them, so they are not in `gone`."""
 
 
 def check_durability(

@@ -3,6 +3,9 @@
 A write is lost if no member showed it in the last part of the final reads, although some answered, and they
 had stopped catching up. If the member that acknowledged it was not among them, it must also have been up, and
 the others must show a later write. Otherwise they may be stale copies of a member that still has the write.
+
+A member has diverged if it lacks a write that another member has, shows a later one, and has stopped
+changing. A member without a later write may merely lag.
 """
 
 import math
@@ -82,6 +85,20 @@ class Ending(NamedTuple):
     """When the latest write began that is still there."""
     excuses: int = 0
     """So many may be missing without the store's doing."""
+    behind: Collection[str] = ()
+    """The members that lack a disputed write."""
+    skipped: Mapping[str, Sequence[Operation]] = {}
+    """See `Kept.skipped`."""
+
+
+def has_stopped_changing(changed_ns: int, last_read_ns: int, final_reads: FinalReads) -> bool:
+    """Whether a member's data has been the same since before the last part, and was watched for long enough.
+
+    `changed_ns` is the first read that showed its final data. The reads since then must span a sixth of the
+    final reads' time, of which two thirds precede the last part.
+    """
+    minimum_ns = (final_reads.last_part_ns - final_reads.began_ns) // 4
+    return changed_ns < final_reads.last_part_ns <= last_read_ns and last_read_ns - changed_ns >= minimum_ns
 
 
 def kept_by(ending: Ending, final_reads: FinalReads | None, tested: Iterable[Moment]) -> Kept:
@@ -103,8 +120,9 @@ def kept_by(ending: Ending, final_reads: FinalReads | None, tested: Iterable[Mom
         undecided = _why_not_lost(missing, ending)
     elif ending.disputed:
         undecided = (
-            f"some members had {counted(ending.disputed, 'acknowledged write')} that others still lacked in "
-            f"the end, so nobody can tell whose data will survive: {MORE_TIME}"
+            f"some members had {counted(ending.disputed, 'acknowledged write')} that "
+            f"{names(sorted(ending.behind))} still lacked in the end, "
+            f"so nobody can tell whose data will survive: {MORE_TIME}"
         )
     elif ending.unread:
         undecided = (
@@ -112,7 +130,10 @@ def kept_by(ending: Ending, final_reads: FinalReads | None, tested: Iterable[Mom
         )
     gone = proven[excused:]
     is_complete = len(gone) == len(missing) and not (ending.disputed or ending.unread)
-    return kept._replace(gone=gone, is_complete=is_complete, undecided=undecided, excused=excused)
+    skipped = {} if ending.is_catching_up else ending.skipped
+    return kept._replace(
+        gone=gone, is_complete=is_complete, undecided=undecided, excused=excused, skipped=skipped
+    )
 
 
 def _is_lost(write: Operation, ending: Ending, final_reads: FinalReads) -> bool:

@@ -21,7 +21,7 @@ from faultlab_operator.judge.own_client.contents import (
     Contents,
     Found,
 )
-from faultlab_operator.judge.own_client.ending import Ending, kept_by, tested_by
+from faultlab_operator.judge.own_client.ending import Ending, has_stopped_changing, kept_by, tested_by
 
 _CHECKS: Final = {"unsent": UNEXPECTED, "duplicate": DUPLICATES, "conflict": OFFSETS}
 """By the kind of violation; the other kinds are those of LOG_ORDER."""
@@ -61,7 +61,10 @@ class _FinalPolls:
     """What each member has in the end."""
 
     def __init__(self, polls: Sequence[Operation], final_reads: FinalReads) -> None:
-        self._last_part_ns = final_reads.last_part_ns
+        self._final_reads = final_reads
+        self._changed_ns: dict[str | None, int] = {}
+        """When each member last showed a message that it had not shown before."""
+        self._last_poll_ns: dict[str | None, int] = {}
         self.first_seen_ns: dict[tuple[str | None, int], int] = {}
         """By key and message."""
         self._last_seen: defaultdict[str | None, dict[tuple[str | None, int], tuple[int, int]]] = defaultdict(
@@ -71,7 +74,10 @@ class _FinalPolls:
         spans: defaultdict[tuple[str | None, str | None], list[tuple[int, int]]] = defaultdict(list)
         for poll in (each for each in polls if each.start >= final_reads.began_ns):
             pairs = poll.result[poll.key]
+            self._last_poll_ns[poll.last_member] = poll.start
             for offset, message in pairs:
+                if (poll.key, message) not in self._last_seen[poll.last_member]:
+                    self._changed_ns[poll.last_member] = poll.start
                 self.first_seen_ns.setdefault((poll.key, message), poll.start)
                 self._last_seen[poll.last_member][poll.key, message] = poll.start, offset
             if poll.start >= final_reads.last_part_ns:
@@ -87,22 +93,48 @@ class _FinalPolls:
         covered = self._covered.get((member, send.key), ())
         if seen := self._last_seen[member].get((send.key, send.value)):
             at_ns, offset = seen
-            return at_ns >= self._last_part_ns or offset not in covered
+            return at_ns >= self._final_reads.last_part_ns or offset not in covered
         return False if send.result in covered else None
+
+    def find_skipped(
+        self, member: str | None, lacking: Sequence[Operation], sends: Sequence[Operation]
+    ) -> list[Operation]:
+        """Returns the lacking sends that a member has skipped; none if it may still be catching up."""
+        seen = self._last_seen[member]
+        has_dropped_some = any((send.key, send.value) in seen for send in lacking)
+        if not seen or has_dropped_some:
+            return []
+        if not has_stopped_changing(self._changed_ns[member], self._last_poll_ns[member], self._final_reads):
+            return []
+        # Each log may be replicated by itself, so only a later message of the same log counts.
+        latest_ns: defaultdict[str | None, int] = defaultdict(int)
+        for send in sends:
+            if self.has(member, send):
+                latest_ns[send.key] = max(latest_ns[send.key], send.start)
+        return [send for send in lacking if end_of(send) < latest_ns[send.key]]
 
 
 def _ending(sends: Sequence[Operation], polls: Sequence[Operation], final_reads: FinalReads) -> Ending:
     final = _FinalPolls(polls, final_reads)
     missing, disputed, unread = [], 0, 0
     latest_kept_ns, is_catching_up = -math.inf, False
+    lacking: defaultdict[str | None, list[Operation]] = defaultdict(list)
     for send in (each for each in sends if end_of(each) < final_reads.began_ns):
         answers = {final.has(member, send) for member in final.members}
         if True in answers:
             disputed += False in answers
+            for member in final.members if False in answers else ():
+                if final.has(member, send) is False:
+                    lacking[member].append(send)
             latest_kept_ns = send.start
             is_catching_up |= final.first_seen_ns[send.key, send.value] >= final_reads.last_part_ns
         elif False in answers:
             missing.append(send)
         else:
             unread += 1
-    return Ending(len(sends), final.answering, missing, disputed, unread, is_catching_up, latest_kept_ns)
+    skipped = {}
+    for member, lacking_sends in lacking.items():
+        if writes := final.find_skipped(member, lacking_sends, sends):
+            skipped[str(member)] = writes
+    ending = Ending(len(sends), final.answering, missing, disputed, unread, is_catching_up, latest_kept_ns)
+    return ending._replace(behind=[str(member) for member in lacking], skipped=skipped)

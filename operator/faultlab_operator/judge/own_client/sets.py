@@ -8,6 +8,7 @@ import heapq
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Final
 
 from msgspec.structs import replace
@@ -21,7 +22,7 @@ from faultlab_operator.common.formatting import seconds
 from faultlab_operator.judge.lost_writes import Moment, Staleness, summary_of_staleness
 from faultlab_operator.judge.lost_writes.key_types import StaleRead, end_of
 from faultlab_operator.judge.own_client.contents import DUPLICATES, UNEXPECTED, Contents, Found
-from faultlab_operator.judge.own_client.ending import Ending, kept_by, tested_by
+from faultlab_operator.judge.own_client.ending import Ending, has_stopped_changing, kept_by, tested_by
 
 _GAPS_FOLLOWED: Final = 16
 """How stale a read was is measured by the first value of so many of its gaps. It is a lower bound."""
@@ -105,7 +106,7 @@ def contents_of(
         if invented := values - scan.refused:
             strange |= invented
             first_strange = first_strange or (read, next(iter(invented)))
-    ending, missing = _ending(scan, final_reads)
+    ending, missing = _ending(operations, scan, final_reads)
     missed = Intervals.of(value for _, values in scan.stale for value in values)
     adds = _adds(operations, missing | missed | refuted, scan.spans)
     latest_kept_ns = _latest_kept_ns(operations, missing)
@@ -128,11 +129,13 @@ def _said(read: Operation) -> str:
     return f"the read from {read.last_member} at {seconds(read.start)}"
 
 
-def _ending(scan: _Scan, final_reads: FinalReads | None) -> tuple[Ending, Intervals]:
+def _ending(
+    operations: Sequence[Operation], scan: _Scan, final_reads: FinalReads | None
+) -> tuple[Ending, Intervals]:
     """Returns it without `missing`, and the values of those writes."""
     from_ns = math.inf if final_reads is None else final_reads.last_part_ns
     last = {member: _values(reads[-1]) for member, reads in scan.finals.items() if reads[-1].start >= from_ns}
-    if not last:
+    if final_reads is None or not last:
         return Ending(len(scan.acknowledged), ()), Intervals()
     # Not only the last reads: a member may pass each read on to another replica.
     late = [read for reads in scan.finals.values() for read in reads if read.start >= from_ns]
@@ -142,10 +145,34 @@ def _ending(scan: _Scan, final_reads: FinalReads | None) -> tuple[Ending, Interv
     # A store that has only just begun to answer is compared with its first answers.
     earlier = earlier or [reads[0] for reads in scan.finals.values() if len(reads) > 1]
     is_catching_up = not earlier or bool(somewhere - _union(map(_values, earlier)))
+    behind = [member for member, values in last.items() if somewhere - values]
+    skipped = {}
+    for member in behind:
+        reads = scan.finals[member]
+        if not has_stopped_changing(_find_last_change_ns(reads), reads[-1].start, final_reads):
+            continue
+        latest_ns = _latest_kept_ns(operations, scan.acknowledged - last[member])
+        lacking = _adds(operations, somewhere - last[member], scan.spans).values()
+        if writes := [write for write in lacking if end_of(write) < latest_ns]:
+            skipped[str(member)] = writes
     ending = Ending(
-        len(scan.acknowledged), last.keys(), disputed=len(disputed), is_catching_up=is_catching_up
+        len(scan.acknowledged),
+        last.keys(),
+        disputed=len(disputed),
+        is_catching_up=is_catching_up,
+        behind=[str(member) for member in behind],
+        skipped=skipped,
     )
     return ending, scan.acknowledged - somewhere
+
+
+def _find_last_change_ns(reads: Sequence[Operation]) -> int:
+    """Returns the start of the read from which on all of a member's reads show the same values."""
+    changed_ns = reads[0].start
+    for previous, read in pairwise(reads):
+        if read.result["ranges"] != previous.result["ranges"]:
+            changed_ns = read.start
+    return changed_ns
 
 
 def _adds(

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 
 import msgspec
 import pytest
@@ -15,6 +16,8 @@ from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.runs import limits
 
+from tests.e2e.recount.files import Run
+from tests.e2e.recount.rules import problems
 from tests.unit.operator.judge.sample import MS, S, Sample, at
 from tests.unit.workloads.load.own_client.runs import check, record_of
 
@@ -102,6 +105,43 @@ def test_a_value_that_the_last_part_shows_is_not_lost_whichever_replica_answers_
     ]
     verdict = _judged(_ended(_run("set", [("a", 20.5, range(1, 10)), *reads])), tmp_path)
     assert (check(verdict, KEPT).result, verdict.lost_writes) == ("fail", 1)
+
+
+def _judge_replica(folder: Path, workload: str, reads: dict[int, Iterable[int]]) -> VerdictDocument:
+    """Judges a run in which `a` has every value, and `store-1` shows the given values at each second."""
+    replica_reads = [("store-1", second, values) for second, values in reads.items()]
+    return _judged(_ended(_run(workload, [("a", 21, ALL), ("a", 45, ALL), *replica_reads])), folder)
+
+
+@pytest.mark.parametrize("workload", ["set", "log"])
+def test_a_replica_that_skipped_writes_and_stopped_changing_fails(tmp_path: Path, workload: str) -> None:
+    shown = [1, 2, 3, 9]  # It may merely lag with 10.
+    verdict = _judge_replica(tmp_path, workload, {21: [1], 30: shown, 45: shown})
+    record = check(verdict, KEPT)
+    assert (verdict.verdict, verdict.lost_writes) == ("Fail", 0)
+    assert record.damage.clause == "store-1 is missing 5 acknowledged writes that another member has"
+    assert [write["value"] for write in record.evidence["operations"]] == [4, 5, 6, 7, 8]
+    assert not problems(Run(tmp_path, ()), record.damage.clause)
+
+
+@pytest.mark.parametrize("workload", ["set", "log"])
+@pytest.mark.parametrize(
+    ("reads", "result"),
+    [
+        pytest.param({21: HOLE, 39: HOLE, 45: ALL}, "pass", id="repaired late"),
+        pytest.param({21: [1, 2], 45: [1, 2]}, "unknown", id="no later write"),
+        pytest.param({21: HOLE, 45: [*HOLE, 4], 49: [*HOLE, 4]}, "unknown", id="still filling the gap"),
+        pytest.param({41: HOLE, 49: HOLE}, "unknown", id="only just back"),
+        pytest.param({39: HOLE, 41: HOLE}, "unknown", id="seen only briefly"),
+        pytest.param({21: ALL, 45: HOLE}, "unknown", id="only just dropped them"),
+    ],
+)
+def test_a_replica_that_may_merely_lag_does_not_fail(
+    tmp_path: Path, workload: str, reads: dict[int, Iterable[int]], result: str
+) -> None:
+    record = check(_judge_replica(tmp_path, workload, reads), KEPT)
+    assert record.result == result
+    assert ("store-1" in record.message) == (result == "unknown")
 
 
 def test_a_run_in_which_nothing_happened_still_has_a_headline(tmp_path):
