@@ -284,8 +284,9 @@ def _warm_up_running(context: _Context, status: LoadStatus) -> Step:
 def _warm_up_left_s(spec: ScenarioSpec, status: LoadStatus) -> float:
     """Returns what is left of the warm-up's `duration`; negative once that is over."""
     # Counted from the first answer: a slow start must not use up the time for finding a rate.
+    # Nor must a Locust file's setup, which may get answers too.
     since_ns = status.running_since_monotonic_ns
-    warmed_ms = 0.0 if since_ns is None else (status.monotonic_ns - since_ns) / 1e6
+    warmed_ms = 0.0 if since_ns is None else min(status.monotonic_ns - since_ns, status.since_setup_ns) / 1e6
     # The status is some hundred milliseconds old; waiting that much longer does no harm.
     return (spec.warm_up.duration.ms - warmed_ms) / 1000
 

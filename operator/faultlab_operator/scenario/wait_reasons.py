@@ -30,7 +30,13 @@ def timeout_reason(spec: ScenarioSpec, phase: Phase, seen: Observation) -> str:
         return f"{', '.join(missing)} could not be created {within}"
     if phase == "Healthy" and waits_for(seen):
         return f"not healthy {within}: {waits_for(seen)}"
-    if phase in ("Setup", "WarmUp") and (seen.load.status is None or seen.load.status.phase == "starting"):
+    status = seen.load.status
+    if phase == "WarmUp" and status is not None and status.setup_ns and not status.since_setup_ns:
+        return (
+            f"the load's setup did not end {within}: no user has begun a task; "
+            "if test_start or on_start needs longer, raise timeout"
+        )
+    if phase in ("Setup", "WarmUp") and (status is None or status.phase == "starting"):
         return f"the load did not start {within}: {seen.load.complaint}".removesuffix(": ")
     if phase == "Fault" and seen.lagging:
         return f"the system did not recover {within}: {seen.lagging}"

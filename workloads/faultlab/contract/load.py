@@ -446,6 +446,14 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     past_start_up: int | None = None
     """The completed requests to a service that began after the load's start-up, so that a verdict counts
     them. None from an older load."""
+    setup_ns: int = 0
+    """How long a load on a service took until a user began a task or a request. That includes the Locust
+    file's own setup, and grows while it lasts. 0 from other loads and older ones."""
+
+    @property
+    def since_setup_ns(self) -> int:
+        """The time since the load's setup ended; 0 while it lasts."""
+        return self.monotonic_ns - self.started_at_monotonic_ns - self.setup_ns
 
 
 def percentile(sorted_values: list[float], fraction: float) -> float | None:

@@ -265,6 +265,7 @@ class Coordinator(Generic[WorkerT]):
     def status(self) -> LoadStatus:
         reports = self.reports()
         now_ns, now = time.monotonic_ns(), datetime.now(UTC)
+        setup_ended_ns = min((report.setup_ended_ns or now_ns for report in reports), default=now_ns)
         return LoadStatus(
             name=self._config.name,
             phase=self.phase,
@@ -298,6 +299,7 @@ class Coordinator(Generic[WorkerT]):
             longest_wait_ms=max((report.longest_wait_ms for report in reports), default=0.0),
             oldest_request_ms=max((report.oldest_request_ms for report in reports), default=0.0),
             past_start_up=sum(report.past_start_up for report in reports),
+            setup_ns=setup_ended_ns - self._start_ns if self._of_service else 0,
             addresses=self._addresses,
             leaders=next((report.leaders for report in reports if report.leaders is not None), None),
         )

@@ -43,6 +43,7 @@ class WorkerReport(msgspec.Struct):
     leaders: dict[str, str | None] | None = None
     past_start_up: int = 0
     """See `LoadStatus.past_start_up`."""
+    setup_ended_ns: int | None = None
     pid: int = msgspec.field(default_factory=os.getpid)
 
 
@@ -68,6 +69,7 @@ def report_of(worker: BaseWorker) -> WorkerReport:
         saw_long_fork=worker.saw_long_fork(),
         leaders=worker.leaders(),
         past_start_up=recorder.past_start_up,
+        setup_ended_ns=worker.setup_ended_ns,
     )
 
 

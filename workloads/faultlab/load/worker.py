@@ -55,6 +55,8 @@ class BaseWorker(ABC):
         self._schedule = Schedule(config.arrival, workers=workers)
         self._changed_ns: int | None = None
         """When the users or the rate last changed."""
+        self.setup_ended_ns: int | None = None
+        """When a user first began a task or a request. Only a load on a service sets it."""
         self.drained = False
         """No operation of this process is open, and none will begin but the final read."""
         self.unread = 0

@@ -73,9 +73,9 @@ def dead_start(spec: ScenarioSpec, status: LoadStatus, *, may_extend: bool) -> s
     """Returns the reason to end a run whose service fails even without a fault; empty while it may yet work.
 
     `may_extend` says that the warm-up has time left. That time counts from the first answer, which may never
-    come, so silence has a timeout of its own.
+    come, so silence has a timeout of its own, which begins when the load's setup has ended.
     """
-    waited_s = (status.monotonic_ns - status.started_at_monotonic_ns) / NS_PER_S
+    waited_s = status.since_setup_ns / NS_PER_S
     limit_s = max(SILENT_START_S, timeouts_of(spec).longest_ms / 1000)
     silent = status.running_since_monotonic_ns is None and waited_s > limit_s
     if status.ok or (may_extend and not silent) or awaits_first_answers(spec, status):

@@ -64,6 +64,25 @@ def test_a_load_of_polls_alone_may_be_silent_until_their_timeout() -> None:
     assert "raise requestTimeout" in run(spec(expect=ERRORS), status).progress.reasons[0]
 
 
+@pytest.mark.parametrize(
+    ("setup_s", "first_answer_s", "reason"),
+    [(35, 37, ""), (35, 1, ""), (35, 999, "no request was answered"), (999, 999, "setup did not end")],
+)
+def test_the_warm_up_waits_for_the_setup_of_the_load(setup_s: int, first_answer_s: int, reason: str) -> None:
+    def status(world: SimulatedWorld) -> dict[str, Any]:
+        fields = {"setup_ns": min(world.seen.load.status.monotonic_ns, setup_s * 10**9)}
+        if age_s(world) < first_answer_s:
+            return {**fields, "ok": 0, "running_since_monotonic_ns": None}
+        return {**fields, "running_since_monotonic_ns": first_answer_s * 10**9}
+
+    world = run(spec(expect=ERRORS, warmUp={"duration": "5s"}), status)
+    if reason:
+        assert reason in world.progress.reasons[0]
+    else:
+        assert world.progress.reasons == ()
+        assert lasted(world, "WarmUp", "Fault") >= setup_s + 5
+
+
 def test_requests_do_not_hang_before_their_timeout() -> None:
     waiting = {"pace": LoadPace(3.0, 0.0, None), "longest_wait_ms": 4000.0}
     scenario = spec(expect=ERRORS, abortWhen={"errorRate": 0.5}, requestTimeout="5s")

@@ -112,6 +112,8 @@ def _execute(worker: ServiceWorker, run: Method) -> Method:
         user, task = worker.user_of(getcurrent()), tasks._task_queue[0]
         name = getattr(task, "__qualname__", None) or type(task).__name__
         user.begin_task(name)
+        if not isinstance(task, type):  # A TaskSet may have an `on_start` of its own.
+            worker.end_setup()
         try:
             run(tasks)
         except NO_ERRORS as signal:

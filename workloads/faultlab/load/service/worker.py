@@ -136,6 +136,11 @@ class ServiceWorker(BaseWorker):
         if self.phase == "starting":
             self.phase = "running"
 
+    def end_setup(self) -> None:
+        """Notes that the users have begun their work. Does nothing before the first user has started."""
+        if self.setup_ended_ns is None and self._first_user_ns is not None:
+            self.setup_ended_ns = _now()
+
     def user_failed(self, error: BaseException) -> None:
         """Counts an exception that the locustfile raised in this greenlet, unless the load is ending."""
         if self._ends_ns is None:
@@ -148,6 +153,7 @@ class ServiceWorker(BaseWorker):
 
     def begin(self, greenlet: Any, method: Any, name: Any) -> Request:
         """A request starts now."""
+        self.end_setup()
         request = Request(method, name, self._users.get(greenlet) or self.user_of(greenlet), _now())
         self._open.add(request)
         return request
@@ -166,6 +172,7 @@ class ServiceWorker(BaseWorker):
         greenlet = getcurrent()
         request = self.reporting.pop(greenlet, None)
         if request is None:
+            self.end_setup()
             user, end_ns = self.user_of(greenlet), _now()
             begin_ns = max(end_ns - max(int((response_time or 0) * 1e6), 1), self._start_ns)
             request, earliest_ns = Request("", "", user, begin_ns), begin_ns - REPORT_LAG_NS
@@ -282,6 +289,8 @@ class ServiceWorker(BaseWorker):
     def _user_ended(self, greenlet: Any) -> None:
         user, error = self._users.pop(greenlet), greenlet.exception
         self._changed_ns = _now()
+        if not self._users:
+            self.end_setup()
         if self._ends_ns is not None:
             return
         if user.dismissed:
@@ -355,7 +364,7 @@ class ServiceWorker(BaseWorker):
     def _check_start(self) -> None:
         """Fails a load of which no request has ended, if none is to be expected any more."""
         now_ns = _now()
-        silent_ns = now_ns - (self._changed_ns or now_ns)
+        silent_ns = now_ns - max(self._changed_ns or now_ns, self.setup_ended_ns or now_ns)
         if self._first_error is not None and not self._open:
             since_ns, error = self._first_error
             if now_ns - since_ns > NO_REQUEST_NS:
