@@ -31,6 +31,10 @@ _HINTS: Final = {
     r"^ *//": "comments start with #, not //",
     r"\xa0": "replace the non-breaking spaces (U+00A0) with ordinary ones",
 }
+_INDICATOR: Final = re.compile(r"(?:^|[:-] |[\[,])[ ]{0,80}[!*&@%`|>][^\s`]")
+"""The start of an unquoted value that YAML does not read as text."""
+_QUOTED_NAME: Final = re.compile(r"\b(alias|anchor|handle) '[^']*'")
+"""Without libyaml, PyYAML's errors repeat these names, which may be unquoted passwords."""
 _NOT_SPACE: Final = re.compile(r"\S")
 
 
@@ -129,13 +133,14 @@ def _scalar(loader: Any, node: yaml.Node) -> Any:
     try:
         return yaml.SafeLoader.yaml_constructors[node.tag](loader, node)
     except (ValueError, LookupError) as error:
-        problem = f"{text[:40]!r} is not a valid {node.tag.rpartition(':')[2]}; quote it if it is text"
+        problem = f"the value is not a valid {node.tag.rpartition(':')[2]}; quote it if it is text"
         raise yaml.MarkedYAMLError(problem=problem, problem_mark=node.start_mark) from error
 
 
 class _TagError(yaml.MarkedYAMLError):
     def __init__(self, node: yaml.Node) -> None:
-        super().__init__(problem=f"the tag {node.tag[:40]!r} is not supported", problem_mark=node.start_mark)
+        # The message leaves the tag out: it may be a password that starts with `!`.
+        super().__init__(problem="this YAML tag is not supported", problem_mark=node.start_mark)
         self.tag = node.tag
 
 
@@ -143,7 +148,7 @@ def _refuse_tag(_loader: Any, _suffix: str, node: yaml.Node) -> None:
     raise _TagError(node)
 
 
-_Loader.add_multi_constructor("!", _refuse_tag)
+_Loader.add_multi_constructor("", _refuse_tag)
 for _tag in ("timestamp", "value", "merge"):
     _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", _Loader.construct_yaml_str)
 for _tag in ("int", "float", "bool"):
@@ -169,6 +174,7 @@ def _parse_yaml(text: str, source: str) -> list[Any]:
 
 def _syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
     problem = ", ".join(filter(None, (error.context, error.problem)))
+    problem = _QUOTED_NAME.sub(r"\1", problem)
     if (mark := error.problem_mark) is None:
         return problem
     # The parser often notices a mistake a line or two later.
@@ -176,6 +182,8 @@ def _syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
     for pattern, hint in _HINTS.items():
         if re.search(pattern, nearby, re.MULTILINE):
             problem += f"; {hint}"
+    if _INDICATOR.search(nearby.rstrip().rpartition("\n")[2]):
+        problem += "; put text in quotes if it starts with one of ! * & @ % ` | >"
     return f"line {mark.line + 1}, column {mark.column + 1}: {problem}"
 
 

@@ -11,6 +11,7 @@ from faultlab_cli.errors import CliError
 from faultlab_cli.main import app
 from faultlab_cli.manifest_files import read_manifests
 from faultlab_cli.runs.overrides import vary
+from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import MAX_BYTES, MAX_DEPTH, MAX_VALUES, parse, parse_value
 
 from tests.support import ROOT
@@ -185,3 +186,10 @@ def test_a_variable_of_the_load_is_text() -> None:
 def test_a_bad_setting_is_refused(setting: str) -> None:
     with pytest.raises(CliError, match="--set"):
         vary({"spec": {"systems": []}}, [setting])
+
+
+@pytest.mark.parametrize("start", ["!", "!!", "!a!", "!!int ", "*", "&$", "@", "%", "`", "|", ">"])
+def test_an_unquoted_password_is_not_repeated(start: str) -> None:
+    with pytest.raises(InputError, match=r"line 2.*quote") as refused:
+        parse(f"env:\n  PASSWORD: {start}Hunter2\n", "test")
+    assert "Hunter2" not in str(refused.value)
