@@ -124,7 +124,7 @@ def test_a_scenario_is_refused_for_what_it_would_create(
     }
     code, report = _apply(world_lab, namespace, tmp_path, _manifest("Scenario", "wrong", spec))
     assert code == 2
-    for expected in ('there is no RaftCluster "nobody"', "replicas must be odd", "triangle"):
+    for expected in ('there is no RaftCluster "nobody"', "replicas must be odd", "topology.type: the value"):
         assert expected in report
     # kubectl does not check it first, so the operator has to.
     world_lab.put(namespace, _manifest("Scenario", "wrong", spec))

@@ -90,8 +90,10 @@ class _ManifestCheck:
         if kind in self._schemas.kinds:
             return kind
         advice = suggest_choice(kind, self._schemas.kinds, "faultlab explain")
-        self._report(("kind",), f"{quote(kind)} is not a kind of {GROUP}; {advice}")
-        return closest(kind, self._schemas.kinds)
+        meant = closest(kind, self._schemas.kinds)
+        shown = quote(kind, is_recognized=bool(meant))
+        self._report(("kind",), f"{shown} is not a kind of {GROUP}; {advice}")
+        return meant
 
     def _check_metadata(self, metadata: Document, *, is_ours: bool) -> None:
         name = metadata.get("name")
@@ -201,7 +203,8 @@ class _ManifestCheck:
         systems = [system for system in own if system[0] in self._schemas.kinds]
         systems += [(kind, other) for other in others]
         field, advice = _reference_advice(kind, name, systems)
-        self._report((*path, field), f"there is no {kind} {quote(name)}; {advice}")
+        shown = quote(name, is_recognized=True)  # The schema has accepted it as a name.
+        self._report((*path, field), f"there is no {kind} {shown}; {advice}")
         self._unknown_values += [(*path, "kind"), (*path, "name")]
         return False
 

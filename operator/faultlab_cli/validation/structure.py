@@ -20,6 +20,7 @@ from faultlab_cli.validation.mistakes import MAX_MISTAKES, Cause, FieldPath, Mis
 from faultlab_cli.validation.suggestions import MAX_LISTED, closest, guess_duration, suggest_choice
 from faultlab_embedded.schema.decoding import GO_TYPE, type_error
 from faultlab_embedded.schema.validation import validate
+from faultlab_operator.scenario.expectation import has_duration_bounds
 
 MAX_QUOTED_LENGTH: Final = 40
 MAX_MISPLACED_DEPTH: Final = 2
@@ -110,9 +111,12 @@ class StructureCheck:
                 self.add(Mistake((*node.path, name), message, Cause.MISSING_FIELD))
 
 
-def quote(value: Any) -> str:
-    """Returns a short scalar for a message, or `the value` for anything that could hide a secret."""
-    if isinstance(value, dict | list) or len(str(value)) > MAX_QUOTED_LENGTH:
+def quote(value: Any, *, is_recognized: bool) -> str:
+    """Returns a short scalar for a message, or `the value` for anything that could hide a secret.
+
+    `is_recognized` says that the value resembles a valid one. Any other may be a misplaced password.
+    """
+    if not is_recognized or isinstance(value, dict | list) or len(str(value)) > MAX_QUOTED_LENGTH:
         return "the value"
     return "the value" if _LIKE_A_TOKEN.search(str(value)) else json.dumps(value, ensure_ascii=False)
 
@@ -159,7 +163,7 @@ def _duration_problem(value: Any, schema: Schema) -> str:
         return ""
     meant = guess_duration(value)
     advice = f"did you mean {meant}?" if meant else "write for example 250ms, 10s, 1.5s or 1m30s"
-    return f"{quote(value)} is not a duration; {advice}"
+    return f"{quote(value, is_recognized=bool(meant))} is not a duration; {advice}"
 
 
 def _choice_problem(node: Node) -> str:
@@ -170,12 +174,14 @@ def _choice_problem(node: Node) -> str:
             if word in choices:
                 return f'YAML reads this as {flow(node.value)}; did you mean "{word}", in quotes?'
     advice = suggest_choice(str(node.value), choices, f"faultlab explain {node.topic}")
+    is_recognized = closest(str(node.value), choices) is not None
     if node.parent is not None and isinstance(node.parent.value, dict):
         # Such as `check: staleRead`, which is an anomaly.
         for name, sibling in node.parent.schema.get("properties", {}).items():
             if node.value in sibling.get("enum", ()) and node.parent.value.get(name) is None:
                 advice = f"did you mean {name}: {node.value}?"
-    return f"{quote(node.value)} is not a valid choice; {advice}"
+                is_recognized = True
+    return f"{quote(node.value, is_recognized=is_recognized)} is not a valid choice; {advice}"
 
 
 def _type_problem(node: Node) -> str:
@@ -183,6 +189,9 @@ def _type_problem(node: Node) -> str:
     value, expected = node.value, _type_of(node.schema)
     problem = f"must be {_EXPECTED.get(expected, 'something else')}"
     if expected == "string" and isinstance(value, int | float):
+        is_bound = node.topic in ("Scenario.spec.expect.atMost", "Scenario.spec.expect.atLeast")
+        if is_bound and node.parent is not None and has_duration_bounds(node.parent.value):
+            return "must be a duration with a unit; write for example 1500ms or 1.5s"
         return f"{problem}; put the value in quotes"
     if expected == "string" and isinstance(value, str):
         return f"is not a valid {node.schema.get('format', 'value')}"
@@ -238,9 +247,10 @@ def _find_misplaced(node: Node, name: str) -> FieldPath | None:
         steps, schema, value = pending.popleft()
         for field, child in schema.get("properties", {}).items():
             is_written = isinstance(value, dict) and field in value
+            is_expected = field in ("spec", "metadata", *schema.get("required", ()))
             if field == name:
                 places.append((*node.path, *steps, name))
-            elif (is_written or field in ("spec", "metadata")) and len(steps) < MAX_MISPLACED_DEPTH:
+            elif (is_written or is_expected) and len(steps) < MAX_MISPLACED_DEPTH:
                 pending.append(((*steps, field), child, value[field] if is_written else None))
     ancestor = node.parent
     while ancestor is not None:

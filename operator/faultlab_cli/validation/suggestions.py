@@ -11,6 +11,7 @@ MAX_COMPARED_LENGTH: Final = 100
 MIN_SIMILARITY: Final = 0.72
 MIN_PART_LENGTH: Final = 4
 
+_SYNONYMS: Final = {"master": "leader", "primary": "leader", "slave": "follower", "freeze": "pause"}
 _UNITS: Final = {
     "ms": r"ms|msecs?|millis|milliseconds?",
     "s": r"s|secs?|seconds?",
@@ -20,9 +21,11 @@ _UNITS: Final = {
 
 
 def closest(word: str, choices: Collection[str]) -> str | None:
-    """Returns the choice that `word` is probably a misspelling or a short form of."""
+    """Returns the choice that `word` is probably a misspelling, a short form or a synonym of."""
     wanted = _normalize(word)
     by_spelling = {_normalize(choice): choice for choice in choices}
+    if wanted not in by_spelling and _SYNONYMS.get(wanted) in by_spelling:
+        return by_spelling[_SYNONYMS[wanted]]
     matches = difflib.get_close_matches(wanted, by_spelling, n=1, cutoff=MIN_SIMILARITY)
     if not matches and len(wanted) >= MIN_PART_LENGTH:
         matches = [spelling for spelling in by_spelling if wanted in spelling]  # Partition, NetworkPartition

@@ -1,6 +1,6 @@
 """A scenario's expectations: each is a named check, or an anomaly that must occur."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
@@ -68,6 +68,12 @@ def _about(checks: Sequence[str]) -> str:
 
 _IN_TIME: Final = f"({_about(_TIMES)} || ({_about(['p99'])} && !has(self.relativeTo)))"
 """CEL: whether the bounds are durations."""
+
+
+def has_duration_bounds(entry: Mapping[str, object]) -> bool:
+    """Whether the bounds of an unvalidated entry of `expect` are durations. Mirrors `_IN_TIME`."""
+    check = entry.get("check") or BY_ANOMALY.get(str(entry.get("anomaly")))
+    return check in _TIMES or (check == "p99" and not entry.get("relativeTo"))
 
 
 class Expectation(Model):

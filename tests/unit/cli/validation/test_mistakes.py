@@ -286,3 +286,28 @@ def test_valid_manifests_of_every_kind_have_no_mistakes() -> None:
             assert not destination.find_mistakes(document), file
             covered |= kinds_used
     assert len(covered) > 25
+
+
+@pytest.mark.parametrize("old", ["linearizable", "8s", "Scenario"])
+def test_a_value_that_resembles_no_valid_one_is_not_repeated(old: str) -> None:
+    assert "Zq7vault" not in "".join(run(edited(old, "Zq7vault")))
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "advice"),
+    [
+        ("check: linearizable", "{check: failover, atMost: 3000}", "with a unit"),
+        ("check: linearizable", "{check: p99, during: fault, atMost: 1,5s}", "with a unit"),
+        ("check: linearizable", "{check: p99, during: fault, relativeTo: before, atMost: 2}", "in quotes"),
+        ("minority, size: 2", "isolate, with: {role: master}", "did you mean leader?"),
+    ],
+)
+def test_the_advice_leads_to_a_valid_value(old: str, new: str, advice: str) -> None:
+    (reported,) = run(edited(old, new))
+    assert advice in reported
+
+
+def test_a_field_with_unindented_children_is_not_called_missing() -> None:
+    kind, spec = run(edited("  kind: NetworkPartition\n        spec", "kind: NetworkPartition\n      spec"))
+    assert kind.endswith("did you mean spec.timeline[0].fault.kind? Check the indentation")
+    assert spec.endswith("did you mean spec.timeline[0].fault.spec? Check the indentation")
