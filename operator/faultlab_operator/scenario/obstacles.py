@@ -50,7 +50,24 @@ def with_obstacles(
         elif deployed and key not in plain:
             refused = _with_refusal(key, seen, cache, now)
             found[key] = replace(refused, hopeless=may_give_up and refused.hopeless)
+        if problem is None:
+            found[key] = replace(found[key], failing_probe=_describe_failing_probe(pods[key]))
     return found
+
+
+def _describe_failing_probe(pods: list[Pod]) -> str:
+    """Names the first container that has started and is not ready; empty if there is none."""
+    for pod in pods:
+        if pod["metadata"].get("deletionTimestamp"):
+            continue
+        for container in (pod.get("status") or {}).get("containerStatuses") or ():
+            is_running = "running" in (container.get("state") or {})
+            if is_running and container.get("started") and not container.get("ready"):
+                return (
+                    f"the container {container['name']} of {pod['metadata']['name']} runs, but its "
+                    "readiness probe fails"
+                )
+    return ""
 
 
 def _pods(key: Key, cache: Cache, plain: Mapping[Key, Plain]) -> list[Pod]:

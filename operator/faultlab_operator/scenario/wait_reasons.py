@@ -29,7 +29,8 @@ def timeout_reason(spec: ScenarioSpec, phase: Phase, seen: Observation) -> str:
     if phase == "Deploy" and missing:
         return f"{', '.join(missing)} could not be created {within}"
     if phase == "Healthy" and waits_for(seen):
-        return f"not healthy {within}: {waits_for(seen)}"
+        probes = dict.fromkeys(system.failing_probe for system in seen.systems.values())
+        return f"not healthy {within}: {'; '.join(filter(None, (waits_for(seen), *probes)))}"
     status = seen.load.status
     if phase == "WarmUp" and status is not None and status.setup_ns and not status.since_setup_ns:
         return (

@@ -69,6 +69,8 @@ class SystemSeen:
     """Identifies the complaint while its wording changes."""
     hopeless: bool = False
     """Waiting cannot cure the complaint."""
+    failing_probe: str = ""
+    """Describes a container that runs but is not ready. That is normal at first, so it is no complaint."""
     alarm: str = ""
     """The first broken invariant that a member reported while the run waited for the system."""
     external: bool = False

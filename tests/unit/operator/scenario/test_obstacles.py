@@ -10,7 +10,9 @@ from faultlab_operator.common.times import format_time
 from faultlab_operator.core import Cache, Key
 from faultlab_operator.scenario.observation import Plain
 from faultlab_operator.scenario.obstacles import with_obstacles
-from faultlab_operator.scenario.world import ApplyLoad, SystemSeen
+from faultlab_operator.scenario.resource import ScenarioSpec
+from faultlab_operator.scenario.wait_reasons import timeout_reason
+from faultlab_operator.scenario.world import ApplyLoad, Observation, SystemSeen
 
 from tests.unit.operator.scenario.simulated_world import DEMO, EPOCH, SimulatedWorld
 
@@ -168,3 +170,13 @@ def test_a_pull_that_fails_again_is_one_complaint() -> None:
     pulls = {seen([waiting(reason)], 1).cause for reason in ("ErrImagePull", "ImagePullBackOff")}
     assert len(pulls) == 1
     assert seen([crashing(1, 0)], 1).cause not in pulls
+
+
+@pytest.mark.parametrize(("started", "is_ready"), [(True, False), (False, False), (True, True)])
+def test_a_timeout_names_a_failing_readiness_probe(started: bool, is_ready: bool) -> None:
+    state = {"running": {"startedAt": at(1)}}
+    container = {"name": "app", "state": state, "started": started, "ready": is_ready}
+    shop = seen([pod("web", containerStatuses=[container])], 180)
+    assert (shop.complaint, shop.hopeless) == ("", False)
+    reason = timeout_reason(ScenarioSpec.model_construct(), "Healthy", Observation(systems={SHOP: shop}))
+    assert ("app of web runs, but its readiness probe fails" in reason) == (started and not is_ready)
