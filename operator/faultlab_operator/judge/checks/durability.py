@@ -26,6 +26,7 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.lost_writes import MAX_SHOWN, Covered, Kept, Staleness
 from faultlab_operator.judge.lost_writes.key_types import StaleRead, end_of
 from faultlab_operator.judge.lost_writes.losses import Losses
+from faultlab_operator.judge.own_client.ending import explain_rejected_reads
 from faultlab_operator.judge.own_client.workloads import COLLECTIONS
 from faultlab_operator.systems.damage import counted_damage, onsets
 
@@ -92,7 +93,7 @@ class DurabilityChecks:
                 "nobody can tell whose data will survive: set a longer settle"
             )
         if kept.undecided:
-            return kept.undecided
+            return explain_rejected_reads(self.run.operations, self.run.client_notes) or kept.undecided
         reveal = _REVEAL_WITH_A_CLIENT.get(self.run.record.workload, _REVEAL)
         if kept.unread:
             return f"{counted(kept.unread, 'acknowledged write')} cannot be judged: nobody read them later"

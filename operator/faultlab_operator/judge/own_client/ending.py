@@ -67,6 +67,17 @@ def last_answers(operations: Sequence[Operation], final_reads: FinalReads) -> li
     return [each for each in late if each.outcome == "ok" and not each.is_write]
 
 
+def explain_rejected_reads(operations: Sequence[Operation], notes: Notes) -> str:
+    """Names the client's assertion that left the final reads without an answer; empty if none did."""
+    if notes.final_reads is None or last_answers(operations, notes.final_reads):
+        return ""
+    places = {assertion.error: assertion.place for _, assertion in notes.assertions}
+    for operation in between(operations, notes.final_reads.last_part_ns, 2**63):
+        if operation.error and (place := places.get(operation.error)):
+            return f"the assert at {place} stopped the final reads, so a loss could not have shown"
+    return ""
+
+
 class Ending(NamedTuple):
     """What the final reads show of the writes that were acknowledged before them."""
 

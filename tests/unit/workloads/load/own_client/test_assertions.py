@@ -52,6 +52,9 @@ def test_an_assertion_that_fails_every_final_read_is_not_blamed_on_time(
     assert (verdict.verdict, verdict.doubts) == ("Fail", ())
     assert check(verdict, "audit").message.startswith("`assert len(VALUES) < 10` failed (")
     assert "failed at least 2 times" in check(verdict, "audit").message
+    kept = check(verdict, "acknowledgedWritesKept")
+    assert kept.result == "unknown"
+    assert kept.message.startswith("the assert at client.py, line")
 
 
 def test_assertions_of_a_driver_or_before_the_load_do_not_fail_the_run(tmp_path: Path) -> None:
