@@ -24,7 +24,14 @@ from faultlab_cli.terminal.line_budget import Paragraph, fit_paragraphs
 from faultlab_operator.common.formatting import counted, names
 from faultlab_operator.common.presentation import CheckState, check_state
 from faultlab_operator.judge.declared import declaration
-from faultlab_operator.judge.doubts import ABORTED, DOUBTS, INTERRUPTED
+from faultlab_operator.judge.doubts import (
+    ABORTED,
+    DOUBTS,
+    INTERRUPTED,
+    LONGER_TIMEOUT,
+    NOT_INJECTED,
+    NOT_STARTED,
+)
 from faultlab_operator.judge.expectations import ANOMALY_OCCURRED
 from faultlab_operator.judge.lesson.happened import failures
 from faultlab_operator.judge.lesson.stored import lesson_of
@@ -128,6 +135,8 @@ def _story(verdict: VerdictDocument, lesson: Lesson) -> Iterator[Paragraph]:
 
 def _checks(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
     """Yields the checks as aligned rows, the failed ones first."""
+    if verdict.verdict == "Inconclusive" and _find_retry_advice(verdict):
+        return  # The run never started, so there was nothing to check.
     states = list(CHECK_KINDS)
     others = [check for check in verdict.checks if check.result != "fail"]
     checks = [*failures(verdict.checks), *sorted(others, key=lambda check: states.index(check_state(check)))]
@@ -189,10 +198,19 @@ def _reasons(verdict: VerdictDocument) -> Iterator[Paragraph]:
 
 def _reasons_beyond_checks(verdict: VerdictDocument) -> list[str]:
     """A verdict's `reasons` also repeat each check that did not pass, which has a row of its own here."""
-    repeats = set()
+    repeats = set(_find_retry_advice(verdict))
     for check in verdict.checks:
         repeats |= {f"{check.name}: {check.message}", f"{check.name} is unknown: {check.message}"}
     return [reason for reason in dict.fromkeys(verdict.reasons) if reason not in repeats]
+
+
+def _find_retry_advice(verdict: VerdictDocument) -> dict[str, str]:
+    """Maps the reason that only says how to try again, if there is one, to the remedy that replaces it."""
+    for more_time in ("", LONGER_TIMEOUT):
+        retry = NOT_STARTED.about(more_time=more_time, scenario=verdict.scenario, namespace=verdict.namespace)
+        if retry.text in verdict.reasons:
+            return {retry.text: NOT_STARTED.remedy + more_time}
+    return {}
 
 
 def _remedies(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
@@ -200,6 +218,13 @@ def _remedies(verdict: VerdictDocument, width: int) -> Iterator[Paragraph]:
     if verdict.verdict != "Inconclusive":
         return
     doubts = [DOUBTS[name] for name in verdict.doubts if name in DOUBTS]
+    for remedy in _find_retry_advice(verdict).values():
+        yield Paragraph(_label("Remedy"), remedy, _Priority.FIRST_REASON, "suggestion", first_share=3)
+        doubts = [doubt for doubt in doubts if doubt not in (NOT_STARTED, INTERRUPTED)]
+        if not doubts:
+            return
+    if NOT_INJECTED in doubts and INTERRUPTED in doubts:
+        doubts.remove(INTERRUPTED)  # The other remedy includes this one.
     # The remedy for an interruption is the least specific, so it comes last.
     doubts.sort(key=lambda doubt: (doubt is not ABORTED, doubt is INTERRUPTED, not doubt.invalidates))
     remedies = [doubt.remedy for doubt in doubts]

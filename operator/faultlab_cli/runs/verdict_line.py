@@ -9,6 +9,7 @@ from faultlab_cli.terminal.escaping import single_line
 from faultlab_operator.common.formatting import counted, names
 from faultlab_operator.judge.declared import declaration
 from faultlab_operator.judge.lesson.happened import failures, occurred
+from faultlab_operator.judge.steady.catalog import AUDIT
 
 
 def verdict_line(verdict: VerdictDocument, lesson: Lesson, width: int) -> Text:
@@ -48,4 +49,8 @@ def _meaning(verdict: VerdictDocument, lesson: Lesson) -> tuple[str, list[str]]:
 
 
 def _describe(failed: CheckRecord) -> str:
-    return "the expected anomaly did not occur" if failed.anomaly else declaration(failed.check).violated
+    if failed.anomaly:
+        return "the expected anomaly did not occur"
+    if failed.check == AUDIT.name and failed.damage is not None:
+        return failed.damage.clause  # The message of the user's own assertion.
+    return declaration(failed.check).violated

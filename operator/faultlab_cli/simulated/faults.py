@@ -52,7 +52,8 @@ class SimulatedFaults:
         except NotYet:
             return
         except Refusal as error:
-            self.seen[name] = FaultSeen(record, refused=str(error))
+            record = structs.replace(record, message=str(error))
+            self.seen[name] = FaultSeen(record, over=True, closed=True, refused=str(error))
             return
         self.seen[name] = FaultSeen(structs.replace(record, injected_at=self._now()), selected_at=self._now())
         self._world.loop.after(int(Duration(duration).ms * 1e6), self.heal, name)

@@ -1,5 +1,6 @@
 """Resolves names, roles, labels and modes to members. Pure: where several fit, the seed chooses."""
 
+import difflib
 import math
 import random
 from collections.abc import Mapping
@@ -114,9 +115,11 @@ def _candidates(side: Side, members: Members) -> list[str]:
     if side.members is not None:
         unknown = sorted(set(side.members) - set(members.names))
         if unknown:
+            similar = difflib.get_close_matches(unknown[0], members.names, cutoff=0.8)
+            guess = f"; did you mean {similar[0]}?" if len(similar) == len(unknown) == 1 else ""
             raise Refusal(
                 "UnknownMember",
-                f"{', '.join(unknown)} is not a member: write one of {', '.join(members.names)}",
+                f"{', '.join(unknown)} is not a member: write one of {', '.join(members.names)}{guess}",
             )
         return list(dict.fromkeys(side.members))
     if side.labels is not None:

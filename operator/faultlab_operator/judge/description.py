@@ -89,7 +89,7 @@ def describe(measured: Measurements, subject: Subject, decision: Decision) -> Ve
 
 def _reasons(record: RunRecord, decision: Decision) -> tuple[str, ...]:
     """Returns why the run is not a Pass, the deciding reasons first."""
-    invalidity = [reason.text for reason in decision.doubts if reason.doubt.invalidates]
+    invalidity = list(dict.fromkeys(reason.text for reason in decision.doubts if reason.doubt.invalidates))
     doubts = [reason.text for reason in decision.doubts if not reason.doubt.invalidates]
     if decision.verdict == "Inconclusive" and failed_to_start(record):
         return (*invalidity, *doubts)  # What the checks lack only follows from that.

@@ -18,7 +18,7 @@ from faultlab_operator.judge.replaced_pods import never_recovered
 from faultlab_operator.judge.subjects.contract import Subject
 from faultlab_operator.judge.windows import history_ns, load_end
 from faultlab_operator.resources.duration import Duration
-from faultlab_operator.runs.record import RunRecord
+from faultlab_operator.runs.record import RunRecord, describe_refused_fault
 
 
 def invalidity_reasons(measured: Measurements, subject: Subject) -> list[Reason]:
@@ -33,18 +33,26 @@ def invalidity_reasons(measured: Measurements, subject: Subject) -> list[Reason]
         reasons.append(doubts.NO_OPERATIONS.about())
     elif not record.history_complete:
         reasons.append(doubts.HISTORY_INCOMPLETE.about())
+    refusals = []
     for fault in record.faults:
+        refusal = describe_refused_fault(fault.name, fault.message)
+        if fault.injected_at is None and refusal in record.reasons:
+            refusals.append(Reason(doubts.NOT_INJECTED, refusal))
         # An abort also ends the faults that were about to begin.
-        if (fault.injected_at or not record.aborted) and not never_recovered(record, fault):
+        elif (fault.injected_at or not record.aborted) and not never_recovered(record, fault):
             reasons += _unproven(record, fault)
         reasons += _wrong_container(record, fault, measured.run.operations)
         reasons += _touched_nothing(record, fault)
     if record.aborted:
         reasons += load_stood_still(measured)
     else:
-        reasons += [*subject.load_shortfalls(), *_faults_never_started(measured)]
+        reasons += subject.load_shortfalls()
+        if not refusals:  # A refusal ends the timeline.
+            reasons += _faults_never_started(measured)
     # The operator and the history may both tell of a change of the load.
-    return list({reason.text: reason for reason in reasons}.values())
+    distinct = {reason.text: reason for reason in reasons}
+    # A refusal is two doubts with one text: it also interrupts the run, which audits have to know.
+    return [*distinct.values(), *refusals]
 
 
 def _seen_by_the_operator(measured: Measurements) -> list[Reason]:
@@ -75,7 +83,7 @@ def failed_to_start(record: RunRecord) -> bool:
 
 def _how_to_retry(record: RunRecord) -> Reason:
     timed_out = any("timeout of" in reason for reason in record.reasons)
-    more_time = " (`--set timeout=10m` allows more time)" if timed_out else ""
+    more_time = doubts.LONGER_TIMEOUT if timed_out else ""
     return doubts.NOT_STARTED.about(more_time=more_time, scenario=record.scenario, namespace=record.namespace)
 
 

@@ -337,3 +337,8 @@ def replace_file(path: Path, content: bytes) -> None:
     except OSError:
         beside.unlink(missing_ok=True)  # half a file on a full disk
         raise
+
+
+def describe_refused_fault(name: str, message: str) -> str:
+    """Returns the entry of a run's `reasons` for a fault that was refused with this message."""
+    return f"{name} was refused: {message}"

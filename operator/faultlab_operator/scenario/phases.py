@@ -21,6 +21,7 @@ from datetime import datetime, timedelta
 from faultlab.contract.load import LoadStatus
 from faultlab.contract.run import FaultRecord, Phase, Verdict
 from faultlab_operator.common.times import parse_time
+from faultlab_operator.runs.record import describe_refused_fault
 from faultlab_operator.scenario.fault_length import extended_duration, extension_s, extensions_s
 from faultlab_operator.scenario.load_calibration import (
     is_below_minimum,
@@ -340,7 +341,7 @@ def _fault(context: _Context) -> Step:
             else:
                 waits.append(due_in)
         elif fault.refused:
-            return context.break_off(f"{name} was refused: {fault.refused}")
+            return context.break_off(describe_refused_fault(name, fault.refused))
         else:
             all_over = all_over and fault.over
     changes, unchanged = _changes(context, elapsed, waits)
@@ -385,7 +386,7 @@ def _nemesis(context: _Context, planned: Sequence[Scripted | Drawn]) -> Step:
         return context.break_off(seen.refusals[0])
     for name, fault in seen.faults.items():
         if fault.refused:
-            return context.break_off(f"{name} was refused: {fault.refused}")
+            return context.break_off(describe_refused_fault(name, fault.refused))
         if fault.closed and not fault.record.heal_verified_at:
             return context.break_off(f"the nemesis stopped, because the heal of {name} was not verified")
     rested_s, is_last = _rested_s(context, range(index)), index >= len(planned)

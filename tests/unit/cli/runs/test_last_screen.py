@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from rich.cells import cell_len
 
-from faultlab.contract.lesson import Lesson, Remedy
+from faultlab.contract.lesson import Damage, Lesson, Remedy
 from faultlab.contract.run import CheckRecord, VerdictDocument
 from faultlab_cli.runs.last_screen import print_last_screen
 from faultlab_cli.runs.outcome import NextStep, Outcome
@@ -150,3 +150,29 @@ def test_a_simulated_anomaly_says_both_on_the_last_line_below_the_callers_advice
     assert lines[-1] == " PASS  (simulated) The expected anomaly occurred: acknowledged writes were lost."
     assert "  Next    For real processes: make kind-up" in lines
     assert any("The whole story." in line for line in lines) == verbose
+
+
+def test_a_refused_fault_has_one_remedy() -> None:
+    verdict = verdict_of("Inconclusive", [], reasons=("refused",), doubts=("interrupted", "notInjected"))
+    assert sum(line.startswith("  Remedy") for line in screen(verdict)) == 1
+
+
+def test_a_run_that_never_started_has_one_reason_one_remedy_and_no_checks() -> None:
+    more_time = " (`--set timeout=10m` allows more time)"
+    retry = DOUBTS["notStarted"].about(more_time=more_time, scenario="a", namespace="b").text
+    verdict = verdict_of(
+        "Inconclusive",
+        [check("failover", "unknown")],
+        reasons=("not healthy", retry),
+        doubts=("interrupted", "notStarted"),
+        scenario="a",
+        namespace="b",
+    )
+    text = " ".join(" ".join(screen(verdict)).split())
+    assert (text.count("Reason"), text.count("Remedy"), text.count("failover")) == (1, 1, 0)
+    assert more_time in text.partition("Remedy")[2]
+
+
+def test_the_last_line_has_the_message_of_a_failed_assertion() -> None:
+    failed = check("assert at bank.py", "fail", check="audit", damage=Damage(1, "count", "money is gone"))
+    assert screen(verdict_of("Fail", [failed]))[-1].endswith("failed: money is gone.")

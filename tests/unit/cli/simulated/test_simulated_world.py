@@ -315,3 +315,16 @@ def test_a_copy_with_truncated_events_neither_passes_nor_fails(simulated, tmp_pa
     verdict = judge_directory(copy)
     assert verdict.verdict == "Inconclusive"
     assert f"events.ndjson has only {kept}" in verdict.reasons[0]
+
+
+def test_a_refused_fault_is_one_reason(tmp_path: Path) -> None:
+    path = _file(tmp_path)
+    path.write_text(path.read_text().replace("role: leader", "members: [dmeo-1]"))
+    document = load_scenario(path)
+    timeline = document["spec"]["timeline"]
+    timeline.append({**timeline[0], "at": "9s"})
+    outcome = simulate_scenario(document, namespace=None, out=tmp_path / "out", seed=1, console=Console())
+    verdict = outcome.verdict
+    assert (verdict.verdict, verdict.doubts) == ("Inconclusive", ("interrupted", "notInjected"))
+    (reason,) = [reason for reason in verdict.reasons if "short-fault-1" in reason]
+    assert reason.endswith("did you mean demo-1?")
