@@ -70,6 +70,7 @@ def test_a_secret_becomes_a_placeholder_that_is_refused_by_name(field: str) -> N
         pass
     assert f"in {field}. Give a value with --set FIELD=VALUE" in str(refused.value)
     assert "--secret NAME" in str(refused.value)
+    assert "whole value, or replace __MASKED__ in the manifest" in str(refused.value)
 
 
 def test_the_load_says_which_of_its_settings_are_secret() -> None:

@@ -25,7 +25,8 @@ LOCUST_SETTINGS: Final = frozenset(
 )
 """Locust's own settings that apply to a load. None is a secret."""
 HOW_TO_SUPPLY: Final = (
-    "Give a value with --set FIELD=VALUE or in the manifest, and the load's code, files and locust.conf with "
+    "Give a value with --set FIELD=VALUE, which takes the field's whole value, or replace "
+    f"{PLACEHOLDER} in the manifest. Give the load's code, files and locust.conf with "
     "--locustfile FILE. The load can also take a variable, a setting or the index's URL from a Secret with "
     "the label faultlab.dev/load=enabled: use --secret NAME, or load.locustfile.secrets"
 )
