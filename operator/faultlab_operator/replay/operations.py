@@ -97,7 +97,9 @@ def ticks(
     `system` the lock system's id, if any. `requests` classifies those of a service. Raises HistoryError."""
     ticker = _Ticker(since_ms, load, system, requests)
     for change in ticker.advance(read_events(path)):
-        report_progress(f"building the replay, at second {(change.at_ms - since_ms) // 1000:,} of the run")
+        second = (change.at_ms - since_ms) // 1000
+        if second >= 60:  # The replay of a shorter run takes only a moment.
+            report_progress(f"building the replay, at second {second:,} of the run")
         yield change
     yield from ticker.finish()
 

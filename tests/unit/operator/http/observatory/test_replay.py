@@ -262,3 +262,18 @@ def test_a_fault_is_drawn_on_its_pods_or_else_on_those_that_an_earlier_release_w
     fault = msgspec.structs.replace(record.faults[0], cut_off=(), does="pauses demo-0", pods=pods)
     write_record(directory, msgspec.structs.replace(record, faults=(fault,)))
     assert of_type(replay(directory).changes, Fault)[0].members == members
+
+
+@pytest.mark.parametrize(("length_s", "is_reported"), [(20, False), (90, True)])
+def test_only_a_long_replay_reports_progress(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, length_s: int, is_reported: bool
+) -> None:
+    messages: list[str] = []
+    monkeypatch.setattr("faultlab_operator.replay.operations.report_progress", messages.append)
+    events = []
+    for second in range(length_s):
+        events.append(Event(0, "invoke", "read", "k", None, second * 10**9))
+        events.append(Event(0, "ok", "read", "k", None, second * 10**9 + 1000))
+    write_events(tmp_path / HISTORY_FILE, events)
+    assert list(ticks(tmp_path / HISTORY_FILE, BEGAN_MS, "load", None))
+    assert bool(messages) == is_reported
