@@ -29,6 +29,10 @@ MOST_SAMPLES: Final = 20_000
 SAMPLE_AWAITED_NS: Final = 2_000_000_000
 LOGGED_AFTER_NS: Final = 10_000_000_000
 """A call that never returns lets the load serve nothing, so its line is written to the log."""
+MAX_PAGE_FAULT_NS: Final = 200_000_000
+"""The longest delay that one major page fault explains."""
+MAX_WAITS_WITH_GIL: Final = 10
+"""In one sample, at most this many of the sampler's waits for a core hold up the main thread."""
 _LAB: Final = f"{Path(__file__).parent}/"
 _PSYCOPG2_CALLS: Final = frozenset({"execute", "executemany", "callproc", "commit", "rollback"})
 
@@ -134,16 +138,20 @@ class LoopWatch:
 def _between(before: _Counters, now: _Counters, place: Place | None, greenlet: int) -> Sample:
     length_ns = now.at_ns - before.at_ns
     sampler_queued_ns = now.sampler_queued_ns - before.sampler_queued_ns
+    sleeps = now.sampler_sleeps - before.sampler_sleeps
     # A thread that waits for the GIL wakes once in each switch interval. One in a stopped process does not.
-    waited_ns = (now.sampler_sleeps - before.sampler_sleeps) * sys.getswitchinterval() * 1e9
+    waited_ns = sleeps * sys.getswitchinterval() * 1e9
     is_unexplained = length_ns - sampler_queued_ns > SAMPLE_NS + 3 * waited_ns
+    is_paging = (now.page_faults - before.page_faults) * MAX_PAGE_FAULT_NS >= length_ns / 2
+    # While the sampler waits for a core it may hold the GIL, so its wait is the machine's doing too. But if
+    # it woke many times, it was mostly waiting for the GIL itself.
+    queued_with_gil_ns = sampler_queued_ns * MAX_WAITS_WITH_GIL // max(sleeps, MAX_WAITS_WITH_GIL)
     return Sample(
         at_ns=now.at_ns,
         length_ns=length_ns,
         cpu_ns=now.cpu_ns - before.cpu_ns,
-        # While the sampler waits for a core it may hold the GIL, so its wait is the machine's doing too.
-        queued_ns=now.queued_ns - before.queued_ns + sampler_queued_ns,
-        was_stopped=is_unexplained or now.page_faults > before.page_faults,
+        queued_ns=now.queued_ns - before.queued_ns + queued_with_gil_ns,
+        was_stopped=is_unexplained or is_paging,
         place=place,
         greenlet=greenlet,
     )
