@@ -10,7 +10,7 @@ spec:
   title: etcd loses its leader, and no write
   description: >-
     etcd has Raft's guarantees: acknowledged writes are durable, and no read goes back in time. Its leader is cut off
-    for ten seconds. Watch the clients at that member: their writes time out, and their outcome is unknown. The other
+    for 15 seconds. Watch the clients at that member: their writes time out, and their outcome is unknown. The other
     two members serve again after an election.
   systems:
     - apiVersion: v1
@@ -48,6 +48,8 @@ spec:
                   - etcd
                   - --name=$(POD_NAME)
                   - --data-dir=/var/lib/etcd/data
+                  # The default since 3.5. Without it, the old leader forces an election when it returns.
+                  - --pre-vote
                   - --listen-client-urls=http://0.0.0.0:2379
                   - --advertise-client-urls=http://$(POD_NAME).etcd:2379
                   - --listen-peer-urls=http://0.0.0.0:2380
@@ -87,11 +89,13 @@ spec:
     keys: {count: 50}
   timeline:
     - at: 5s
+      extendUpTo: 1m
       fault:
         kind: NetworkPartition
         spec:
           topology: {type: isolate, with: {role: leader}}
-          duration: 10s
+          # After a split vote, etcd 3.4 answers no read for another 7 s.
+          duration: 15s
           maxAffected: 1
   settle: 5s
   expect:
