@@ -4,12 +4,14 @@
 
 Each round is a world of its own, with nothing kept from the last. Expected: up within 2 s, Ready
 within 5 s. After SIGTERM a member ends within 1.5 s and the operator within 3 s. A killed container runs
-again within 3 s, and the world is down within 5 s.
+again within 3 s, and the world is down within 5 s. A killed agent listens again within 2 s, which is
+the least that remains of a lease, so its partitions are not interrupted.
 """
 
 import argparse
 import json
 import os
+import re
 import statistics
 import tempfile
 import time
@@ -19,6 +21,7 @@ from pathlib import Path
 import psutil
 
 from faultlab.runtime.child_cleanup import end_descendants_with_me
+from faultlab_chaos.contract.wire import AGENT_PORT
 from faultlab_cli import lab
 from faultlab_cli.cluster.kube import Kube, connect
 from faultlab_cli.lab_manifests import SYSTEM_NAMESPACE
@@ -55,6 +58,7 @@ def one_round() -> dict[str, float]:
     world = psutil.Process(info.world_pid)
     seconds["memberEndS"] = _time_end(_await_program(world, "bench-0"))
     seconds["restartS"] = _time_restart(world, "bench-1")
+    seconds["agentRestartS"] = _time_agent_restart(world)
     seconds["operatorEndS"] = _time_end(_await_program(world, "faultlab-operator"))
     stopping = time.monotonic()
     lab.stop(purge=True)
@@ -78,6 +82,23 @@ def _time_restart(world: psutil.Process, name: str) -> float:
     return time.monotonic() - started
 
 
+def _time_agent_restart(world: psutil.Process) -> float:
+    started = time.monotonic()
+    _time_restart(world, "faultlab-agent")
+    agent = _await_program(world, "faultlab-agent")
+    while not _is_listening(agent, AGENT_PORT):
+        if time.monotonic() - started > READY_TIMEOUT_S:
+            raise SystemExit(f"the agent did not listen within {READY_TIMEOUT_S:.0f} s")
+        time.sleep(0.02)
+    return time.monotonic() - started
+
+
+def _is_listening(process: psutil.Process, port: int) -> bool:
+    """Whether the port is open in the process's network namespace, which psutil cannot look into."""
+    tables = Path(f"/proc/{process.pid}/net").glob("tcp*")
+    return any(re.search(rf":{port:04X} 0+:0000 0A ", table.read_text()) for table in tables)
+
+
 def _await_program(world: psutil.Process, name: str) -> psutil.Process:
     """Returns the process of Faultlab's program in the pod `name`."""
     deadline = time.monotonic() + READY_TIMEOUT_S
@@ -85,7 +106,7 @@ def _await_program(world: psutil.Process, name: str) -> psutil.Process:
         for process in world.children(recursive=True):
             with suppress(psutil.Error):
                 is_program = any(Path(word).name.startswith("faultlab-") for word in process.cmdline()[:2])
-                if is_program and process.environ().get("POD_NAME") == name:
+                if is_program and process.environ().get("HOSTNAME") == name:
                     return process
         time.sleep(0.02)
     raise SystemExit(f"{name} did not run within {READY_TIMEOUT_S:.0f} s")

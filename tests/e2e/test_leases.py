@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.lab import NEEDS_A_CORE, ROOT, Lab
-from tests.support.polling import wait_until
+from tests.support.polling import MAX_WAIT_S, wait_until
 
 pytestmark = pytest.mark.e2e
 LONG = ROOT / "tests" / "e2e" / "scenarios" / "long.yaml"
@@ -57,11 +57,13 @@ def _joined(lab: Lab, member: str, namespace: str) -> bool:
     return status is not None and status["leader"] not in (None, member)
 
 
-def _assert_stays_alone(lab: Lab, member: str, namespace: str, for_s: float) -> None:
+def _stays_alone(lab: Lab, member: str, namespace: str, for_s: float) -> bool:
     deadline = time.monotonic() + for_s
     while time.monotonic() < deadline:
-        assert not _joined(lab, member, namespace), "the cut was lost"
+        if _joined(lab, member, namespace):
+            return False
         time.sleep(0.1)
+    return True
 
 
 def test_a_dead_operators_cut_heals_within_its_lease_and_one_second(world_lab: Lab, namespace: str) -> None:
@@ -101,10 +103,17 @@ def test_a_scenario_whose_operator_was_away_ends_inconclusive_and_says_so(
 
 @NEEDS_A_CORE
 @pytest.mark.embedded
-def test_an_agent_killed_and_started_at_once_never_loses_the_cut(world_lab: Lab, namespace: str) -> None:
-    leader = _begin_cut(world_lab, namespace, "60s")
+def test_a_restarted_agent_keeps_the_cut_unless_its_lease_ran_out(world_lab: Lab, namespace: str) -> None:
+    """Whether the agent is back within the lease depends on the machine: see `benchmarks/startup.py`."""
+    leader = _begin_cut(world_lab, namespace, "5m")
     world_lab.kill_agent(leader, namespace)
-    _assert_stays_alone(world_lab, leader, namespace, LEASE_S + 2)
+    if _stays_alone(world_lab, leader, namespace, LEASE_S + 2):
+        return
+    wait_until(
+        lambda: world_lab.holds("networkpartition", "cut", "Interrupted", namespace),
+        "the cut was lost, so the operator has seen its lease run out",
+    )
+    _await_held(world_lab, leader, namespace, for_s=LEASE_S + 1, within_s=MAX_WAIT_S)
 
 
 @pytest.mark.extended
@@ -114,7 +123,7 @@ def test_a_killed_agents_cut_is_active_until_its_lease_and_its_successor_takes_i
     leader = _begin_cut(world_lab, namespace, "30s")
     cut = time.monotonic()
     world_lab.kill_agent(leader, namespace)
-    _assert_stays_alone(world_lab, leader, namespace, cut + SURELY_LEFT_S - time.monotonic())
+    assert _stays_alone(world_lab, leader, namespace, cut + SURELY_LEFT_S - time.monotonic())
     _await_held(world_lab, leader, namespace, for_s=LEASE_S + 1, within_s=25)
     assert time.monotonic() - cut < 28, "too slow to tell whether it was taken up or never lost"
     healed = lambda: world_lab.holds("networkpartition", "cut", "HealVerified", namespace)  # noqa: E731

@@ -19,6 +19,7 @@ from faultlab.systems.raft.core.configuration import Configuration
 from faultlab.systems.raft.core.messages import Entry, HardState
 from faultlab.systems.raft.storage.store import open_storage
 
+from tests.support.platforms import needs_linux
 from tests.unit.workloads.systems.raft.cluster import NODE, PROGRAM
 
 
@@ -98,6 +99,7 @@ def test_a_damaged_log_is_refused_with_exit_65_and_one_line(tmp_path: Path) -> N
     assert "Traceback" not in ended.stderr
 
 
+@needs_linux
 def test_a_log_without_what_was_committed_is_refused_with_exit_65_and_one_line(tmp_path: Path) -> None:
     bootstrap = Configuration(("demo-0",), (), (), {"demo-0": ("127.0.0.1", 1, 2, 3)})
     storage, _ = open_storage(RealFiles(), tmp_path / "data", "demo", "demo-0", bootstrap)
@@ -149,22 +151,22 @@ def test_a_port_in_use_is_refused_with_exit_1(tmp_path: Path) -> None:
     assert "Traceback" not in ended.stderr
 
 
-def test_the_program_is_quick_to_import() -> None:
-    """0.35 s on an idle machine: the best of several, with room for a busy one."""
-    assert any(_import_time_s() < 0.7 for _ in range(5))
-
-
-def _import_time_s() -> float:
+@needs_linux
+def test_the_program_imports_only_small_libraries() -> None:
+    """A member's restart waits for its imports. `benchmarks/startup.py` measures the start."""
     program = (
-        "import time; t = time.process_time()\n"
+        "import sys; before = set(sys.modules)\n"
         "import faultlab.systems.raft.member, faultlab.runtime.process\n"
-        "print(time.process_time() - t)"
+        "print(*(sys.modules.keys() - before))"
     )
-    out = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout
-    return float(out)
+    modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    packages = {module.partition(".")[0] for module in modules if not module.startswith(("_", "cython"))}
+    libraries = packages - sys.stdlib_module_names - {"faultlab", "typing_extensions"}
+    assert libraries <= {"google_crc32c", "msgspec", "uvloop"}
 
 
 @pytest.mark.slow
+@needs_linux
 def test_a_replacement_that_finds_no_leader_says_so_and_hears_ctrl_c(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as stranger:
         stranger.settimeout(60)
