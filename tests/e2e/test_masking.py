@@ -13,7 +13,7 @@ from faultlab_cli.cluster.operator_pod import OperatorPod
 
 from tests.e2e.lab import Lab
 from tests.support.markers import markers_in
-from tests.support.polling import wait_until
+from tests.support.polling import MAX_WAIT_S, wait_until
 
 pytestmark = pytest.mark.e2e
 
@@ -160,7 +160,7 @@ def said_by_the_lab(lab: Lab, namespace: str) -> dict[str, bytes | str]:
         f"{run}/proofs",
         f"{run}/artifacts",
     ):
-        outputs[route] = operator.get(route).content
+        outputs[route] = operator.get(route, MAX_WAIT_S).content
     return outputs
 
 

@@ -79,8 +79,8 @@ async def test_old_runs_go_at_the_start_and_their_folders_with_them(tmp_path: Pa
     lab = make_lab(tmp_path, **{**ROOMY, "keep_age_s": 60.0})
     lab.keep("run", "old")
     async with keeper(lab):
-        await until(lambda: _is(not kept(lab)))
-    assert list((tmp_path / "runs").iterdir()) == []
+        await until(lambda: not any((tmp_path / "runs").iterdir()))
+    assert not kept(lab)
 
 
 @pytest.mark.slow
