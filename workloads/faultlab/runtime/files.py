@@ -153,7 +153,10 @@ class RealFile:
     def sync(self) -> None:
         """Makes earlier writes durable."""
         with self._named:
-            os.fdatasync(self._descriptor)
+            if hasattr(os, "fdatasync"):
+                os.fdatasync(self._descriptor)
+            else:  # macOS, where only tests use real files.
+                os.fsync(self._descriptor)
 
     def truncate(self, size: int) -> None:
         """Sets the file's length."""
@@ -161,9 +164,12 @@ class RealFile:
             os.ftruncate(self._descriptor, size)
 
     def preallocate(self, size: int) -> None:
-        """Reserves disk space for the file."""
+        """Reserves disk space for the file. On macOS the file only grows."""
         with self._named:
-            os.posix_fallocate(self._descriptor, 0, size)
+            if hasattr(os, "posix_fallocate"):
+                os.posix_fallocate(self._descriptor, 0, size)
+            elif size > self.size():
+                os.ftruncate(self._descriptor, size)
 
     def size(self) -> int:
         """Returns the size in bytes."""

@@ -25,6 +25,7 @@ from faultlab_operator.course.stored import run_of
 from faultlab_operator.runs.record import EVENTS_FILE, VERDICT_FILE, read_record, write_record
 
 from tests.support import ROOT
+from tests.support.platforms import needs_linux
 from tests.unit.operator.course.stored_example import LESSON, NEW, at, write_run
 
 RECORDED = [
@@ -152,6 +153,7 @@ def test_lost_writes_are_what_the_judge_counted_also_of_counters(tmp_path: Path)
     assert run_of(write_run(tmp_path, checks=(check,))).facts["lost_writes"] == 5
 
 
+@needs_linux
 def test_the_terminal_runs_a_lesson_without_giving_the_answer_away(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -23,6 +23,8 @@ from faultlab.systems.simulations import simulation_of
 from faultlab_cli import campaigns
 from faultlab_cli.main import app
 
+from tests.support.platforms import needs_linux
+
 pytestmark = pytest.mark.slow
 
 RULE = "commitWithoutMajority"
@@ -62,6 +64,7 @@ def test_processes_find_the_same_as_one_alone() -> None:
     assert list(alone) == list(seeds)
 
 
+@needs_linux
 def test_processes_of_a_campaign_are_deaf_to_ctrl_c_from_their_first_moment(tmp_path: Path) -> None:
     """A terminal sends it to all of them, also while they still import; the parent ends them."""
     # After Ctrl-C the workers finish the seeds that they were given, and those of Paxos are short.

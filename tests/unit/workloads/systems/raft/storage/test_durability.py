@@ -19,12 +19,14 @@ from faultlab.systems.raft.storage.errors import DirectoryUnusable
 from faultlab.systems.raft.storage.snapshots import SnapshotWriter
 from faultlab.systems.raft.storage.store import StorageSettings, open_storage
 
+from tests.support.platforms import needs_linux
 from tests.support.polling import MAX_WAIT_S
 
 FILES = RealFiles()
 SMALL = StorageSettings(16384, 4096)
 
 
+@needs_linux
 async def test_done_is_called_once_the_group_can_be_read_back(tmp_path: Path) -> None:
     storage, _ = open_storage(FILES, tmp_path, "demo", "demo-0", settings=SMALL)
     disk = DiskThread()
@@ -52,6 +54,7 @@ def test_closing_writes_what_was_gathered(tmp_path: Path) -> None:
     storage.close()
 
 
+@needs_linux
 async def test_jobs_run_in_the_order_given_and_each_done_follows_its_job() -> None:
     disk = DiskThread()
     seen: list[str] = []
@@ -69,6 +72,7 @@ async def test_jobs_run_in_the_order_given_and_each_done_follows_its_job() -> No
     assert disk.close(5)
 
 
+@needs_linux
 async def test_after_a_failed_write_nothing_is_acknowledged() -> None:
     failures: list[OSError] = []
     failed = asyncio.Event()
@@ -91,6 +95,7 @@ async def test_after_a_failed_write_nothing_is_acknowledged() -> None:
     assert "No space left" in str(failures[0])
 
 
+@needs_linux
 async def test_a_job_that_is_broken_ends_the_member_too() -> None:
     failures: list[OSError] = []
     disk = DiskThread(failures.append)
@@ -99,6 +104,7 @@ async def test_a_job_that_is_broken_ends_the_member_too() -> None:
     assert "IndexError" in str(failures[0])
 
 
+@needs_linux
 def test_a_failed_sync_ends_the_process_with_a_message() -> None:
     """A pipe takes the bytes and refuses to be synced."""
     program = (
