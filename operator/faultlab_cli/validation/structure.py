@@ -20,7 +20,6 @@ from faultlab_cli.validation.mistakes import MAX_MISTAKES, Cause, FieldPath, Mis
 from faultlab_cli.validation.suggestions import MAX_LISTED, closest, guess_duration, suggest_choice
 from faultlab_embedded.schema.decoding import GO_TYPE, type_error
 from faultlab_embedded.schema.validation import validate
-from faultlab_operator.scenario.expectation import has_duration_bounds
 
 MAX_QUOTED_LENGTH: Final = 40
 MAX_MISPLACED_DEPTH: Final = 2
@@ -189,6 +188,9 @@ def _type_problem(node: Node) -> str:
     value, expected = node.value, _type_of(node.schema)
     problem = f"must be {_EXPECTED.get(expected, 'something else')}"
     if expected == "string" and isinstance(value, int | float):
+        # Imported late, so that checking a valid manifest does not load the operator's models.
+        from faultlab_operator.scenario.expectation import has_duration_bounds
+
         is_bound = node.topic in ("Scenario.spec.expect.atMost", "Scenario.spec.expect.atLeast")
         if is_bound and node.parent is not None and has_duration_bounds(node.parent.value):
             return "must be a duration with a unit; write for example 1500ms or 1.5s"
