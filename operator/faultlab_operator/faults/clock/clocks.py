@@ -62,7 +62,7 @@ async def prove(agents: "Agents", fault: ClockFault, scope: Scope, active: bool)
     wrong = [f"{name}: {state.message}" for name, state in sorted(states.items()) if state.message]
     if not active:
         left = "; ".join(wrong) or ", ".join(sorted(states))
-        return Proof(not left, left or f"the clocks of {fault.status.shown} are correct again")
+        return Proof(not left, left or _describe_heal(fault))
     wrong += [f"no agent reported the clocks of {name}" for name in targets_of(fault) - states.keys()]
     proof = Proof(
         not wrong,
@@ -70,6 +70,18 @@ async def prove(agents: "Agents", fault: ClockFault, scope: Scope, active: bool)
         onsets(states.values()),
     )
     return await unless_missed(agents, fault, scope, proof)
+
+
+def _describe_heal(fault: ClockFault) -> str:
+    """Says what remains of the fault: a monotonic clock cannot be set back."""
+    spec, members = fault.spec, fault.status.shown
+    if "monotonic" not in spec.clocks or (spec.jump_ms <= 0 and spec.runs_ppm <= 0):
+        return f"the clocks of {members} are correct again"
+    remainder = f"stays {spec.effect}" if spec.jump else "keeps the time that it has gained"
+    return (
+        f"the wall clock of {members} is correct, but the monotonic clock {remainder}. Timers with absolute "
+        "deadlines, such as a JVM's, fire late by that much until you restart the pod"
+    )
 
 
 def _describe(fault: ClockFault) -> str:

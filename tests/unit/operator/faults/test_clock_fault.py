@@ -85,3 +85,20 @@ class Agents:
 )
 async def test_what_the_clocks_say_is_the_proof(agents: Any, stands: bool, holds: bool, says: str) -> None:
     assert await FAULT.prove(agents, fault(jump="1h"), SCOPE, stands) == Proof(holds, says)
+
+
+@pytest.mark.parametrize(
+    ("spec", "remainder"),
+    [
+        ({"jump": "1h"}, "stays 1h ahead"),
+        ({"driftPpm": 500_000}, "keeps the time that it has gained"),
+        ({"driftPpm": -500_000}, ""),
+        ({"freeze": True}, ""),
+    ],
+)
+async def test_the_heal_says_if_a_monotonic_clock_stays_ahead(spec, remainder):
+    proof = await FAULT.prove(Agents(), fault(clocks=["wall", "monotonic"], **spec), SCOPE, False)
+    assert proof.holds
+    assert remainder in proof.said
+    assert ("restart" in proof.said) == bool(remainder)
+    assert ("are correct again" in proof.said) == (not remainder)
