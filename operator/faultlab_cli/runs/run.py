@@ -122,7 +122,8 @@ class RunningScenario:
 
     def watch(self) -> LiveView:
         """Shows the run until it is Done and returns the last view."""
-        title = self._scenario.get("spec", {}).get("title") or self.name
+        spec = self._scenario.get("spec", {})
+        title = Secrets(spec).masker.mask(spec["title"]) if spec.get("title") else self.name
         print_title(self._console, title)
         screen = LiveScreen(f"{title}  ·  {self._namespace}/{self.name}")
         console, log = self._console, EventLog(self._console)

@@ -32,7 +32,7 @@ LOGGED_AFTER_NS: Final = 10_000_000_000
 MAX_PAGE_FAULT_NS: Final = 200_000_000
 """The longest delay that one major page fault explains."""
 MAX_WAITS_WITH_GIL: Final = 10
-"""In one sample, at most this many of the sampler's waits for a core hold up the main thread."""
+"""How many of the sampler's waits for a core can hold up the main thread in one sample."""
 _LAB: Final = f"{Path(__file__).parent}/"
 _PSYCOPG2_CALLS: Final = frozenset({"execute", "executemany", "callproc", "commit", "rollback"})
 
