@@ -28,6 +28,7 @@ from faultlab_cli.runs.run import namespace_for
 from faultlab_cli.simulated.admission import Admission
 from faultlab_cli.simulated.world import SimulatedWorld, only_cluster
 from faultlab_operator.children.validation_messages import model_problem
+from faultlab_operator.common.masking import Secrets
 from faultlab_operator.common.times import NS_PER_S, parse_time, wall_ns
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.recorder import Recorder
@@ -80,7 +81,8 @@ def simulate_scenario(
     chosen = DEFAULT_SEED if chosen is None else chosen
     target = out or default_folder(scenario.metadata.name, datetime.now())
     check_folder(target)
-    print_title(console, scenario.spec.title or scenario.metadata.name)
+    title = Secrets(scenario.spec.wire()).masker.mask(scenario.spec.title)
+    print_title(console, title or scenario.metadata.name)
     console.print(f"Simulating {scenario.metadata.name} with seed {chosen}: time is virtual.")
     began = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="faultlab-simulation-") as scratch:
