@@ -138,6 +138,16 @@ class WarmUp(Model):
     )
 
 
+class Diagnostics(Model):
+    """What a run keeps to explain a failure. On a cluster, pods that the scenario did not create also need
+    the label `faultlab.dev/diagnostics=enabled` on their namespace."""
+
+    logs: bool = Field(default=True, description="Keep the logs of the systems' containers.")
+    response_bodies: bool = Field(
+        default=True, description="Keep the beginning of one response body for each kind of failed request."
+    )
+
+
 class FaultSelector(OpenModel):
     """Whom the fault may touch."""
 
@@ -316,6 +326,7 @@ class ScenarioSpec(Model):
         description="Replaces requestTimeout for single endpoints of a service, such as a long poll.",
     )
     abort_when: AbortWhen | None = None
+    diagnostics: Diagnostics | None = None
     cleanup: Literal["always", "onPass", "never"] = Field(
         default="always", description="When to remove systems and load after the verdict."
     )
@@ -425,6 +436,14 @@ class ScenarioSpec(Model):
             "anomaly: staleRead, to show that they are)",
         ),
     )
+
+    @property
+    def keeps_logs(self) -> bool:
+        return self.diagnostics is None or self.diagnostics.logs
+
+    @property
+    def keeps_response_bodies(self) -> bool:
+        return self.diagnostics is None or self.diagnostics.response_bodies
 
     @property
     def expectations(self) -> list[Expectation]:

@@ -14,3 +14,6 @@ CHAOS: Final = "faultlab.dev/chaos"
 
 LOAD: Final = "faultlab.dev/load"
 """A Secret's label: `enabled` lets the code of any load in its namespace read it."""
+
+DIAGNOSTICS: Final = "faultlab.dev/diagnostics"
+"""A namespace label: `enabled` lets a run keep logs and response bodies of pods that it did not create."""

@@ -1,0 +1,185 @@
+"""The files of a run that help to explain a failure: logs, error responses, and how containers ended.
+
+Logs and response bodies are users' data. They appear only in the files that need the page's token
+(docs/decisions/0081). Their text is masked but not escaped, so it may contain markup and control characters.
+Times are wall times in nanoseconds.
+"""
+
+from pathlib import Path
+from typing import Final, Literal, TypeVar
+
+import msgspec
+
+from faultlab_operator.runs.decoding import decode_stored
+from faultlab_operator.runs.errors import RecordError
+from faultlab_operator.runs.record import REPORT_FILE, replace_file
+
+CONTAINERS_FILE: Final = "containers.json"
+LOGS_FILE: Final = "logs.json"
+RESPONSES_FILE: Final = "responses.json"
+LEAD_FILE: Final = "lead.json"
+PUBLIC_REPORT_FILE: Final = "report-public.html"
+
+TOKEN_ONLY_FILES: Final = (LOGS_FILE, RESPONSES_FILE, LEAD_FILE)
+PUBLIC_VARIANTS: Final = {REPORT_FILE: PUBLIC_REPORT_FILE}
+"""Maps each file that may quote diagnostics to the file that a request without the token gets instead.
+
+The judge must write the variant whenever `has_private_files` is true. Otherwise such a request is refused.
+"""
+
+WithheldReason = Literal["disabled", "noConsent", "forbidden", "unavailable", "limit"]
+"""Why logs or response bodies were not collected.
+
+- `disabled`: the Scenario's `spec.diagnostics` turns them off.
+- `noConsent`: the Scenario did not create the pod, and its namespace lacks the label `labels.DIAGNOSTICS`.
+- `forbidden`: the operator may not get `pods/log`.
+- `unavailable`: the API server, the kubelet or the load did not deliver them.
+- `limit`: the run has too many containers.
+"""
+
+TerminationCause = Literal["exited", "oomKilled", "livenessProbe", "startupProbe", "gracePeriod", "fault"]
+"""What ended a container.
+
+- `exited`: nothing is known beyond the exit code.
+- `oomKilled`: it ran out of memory.
+- `livenessProbe`, `startupProbe`: the kubelet stopped it because that probe failed.
+- `gracePeriod`: its pod was removed, and it was killed because it still ran when the grace period ended.
+- `fault`: one of the run's faults killed it.
+"""
+
+_Record = TypeVar("_Record")
+
+
+class LogLine(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """One line of a container's stdout or stderr, without its line break."""
+
+    time_ns: int
+    text: str
+    truncated: bool = False
+    """The line was too long, and `text` is its beginning."""
+    cut_before: bool = False
+    """Lines are missing between the previous line and this one."""
+
+
+class ContainerLog(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """The log of one container, from one start to its end."""
+
+    pod: str
+    container: str
+    instance: int = 0
+    """The container's restart count when it started."""
+    lines: tuple[LogLine, ...] = ()
+    cut_after: bool = False
+    """Lines may be missing after the last line."""
+    workload: str = ""
+    """The name of the pod's Deployment or other controller."""
+    pod_uid: str = ""
+    """Distinguishes a StatefulSet's pod from its successor of the same name."""
+
+
+class Logs(msgspec.Struct, frozen=True, rename="camel"):
+    """`logs.json`. The file exists only if a container logged something."""
+
+    containers: tuple[ContainerLog, ...] = ()
+
+
+class Termination(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """How a container ended. Init containers that succeeded are not recorded."""
+
+    time_ns: int
+    pod: str
+    container: str
+    instance: int = 0
+    """The container's restart count when it started."""
+    cause: TerminationCause = "exited"
+    exit_code: int | None = None
+    """None if the pod disappeared before its status showed one."""
+    signal: int | None = None
+    """The number of the Linux signal that the exit code stands for."""
+    pod_removed: bool = False
+    """The pod was being deleted or evicted."""
+    grace_period_s: int | None = None
+    """The time that a removed pod was given to stop."""
+    pod_uid: str = ""
+
+
+class WithheldLogs(msgspec.Struct, frozen=True, rename="camel"):
+    """The pods whose logs are missing for one reason. They are in the run's namespace."""
+
+    reason: WithheldReason
+    pods: tuple[str, ...] = ()
+
+
+class Containers(msgspec.Struct, frozen=True, rename="camel"):
+    """`containers.json`. It has no text of the user's, so it needs no token."""
+
+    terminations: tuple[Termination, ...] = ()
+    withheld_logs: tuple[WithheldLogs, ...] = ()
+
+
+class ErrorResponse(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """The beginning of one response to a kind of failed request."""
+
+    time_ns: int
+    endpoint: str
+    error: str
+    """The kind of failure, as the history names it."""
+    body: str
+    status: int | None = None
+    content_type: str = ""
+    truncated: bool = False
+
+
+class ErrorResponses(msgspec.Struct, frozen=True, rename="camel"):
+    """`responses.json`."""
+
+    responses: tuple[ErrorResponse, ...] = ()
+    withheld: WithheldReason | None = None
+
+
+def has_private_files(directory: Path) -> bool:
+    """Returns whether the run has a file that needs the token, which its report may then quote."""
+    return any((directory / name).exists() for name in TOKEN_ONLY_FILES)
+
+
+def read_logs(directory: Path) -> Logs:
+    """Returns an empty record if the file is missing. Raises RecordError if it is damaged."""
+    return _read(directory / LOGS_FILE, Logs)
+
+
+def read_containers(directory: Path) -> Containers:
+    """Returns an empty record if the file is missing. Raises RecordError if it is damaged."""
+    return _read(directory / CONTAINERS_FILE, Containers)
+
+
+def read_responses(directory: Path) -> ErrorResponses:
+    """Returns an empty record if the file is missing. Raises RecordError if it is damaged."""
+    return _read(directory / RESPONSES_FILE, ErrorResponses)
+
+
+def write_logs(directory: Path, logs: Logs) -> None:
+    """Replaces the file atomically. Raises OSError."""
+    _write(directory / LOGS_FILE, logs)
+
+
+def write_containers(directory: Path, containers: Containers) -> None:
+    """Replaces the file atomically. Raises OSError."""
+    _write(directory / CONTAINERS_FILE, containers)
+
+
+def write_responses(directory: Path, responses: ErrorResponses) -> None:
+    """Replaces the file atomically. Raises OSError."""
+    _write(directory / RESPONSES_FILE, responses)
+
+
+def _read(path: Path, shape: type[_Record]) -> _Record:
+    try:
+        return decode_stored(path.read_bytes(), shape)
+    except FileNotFoundError:
+        return shape()
+    except msgspec.DecodeError as error:
+        raise RecordError(f"{path} is damaged: {error}; delete it to judge the run without it") from error
+
+
+def _write(path: Path, record: msgspec.Struct) -> None:
+    replace_file(path, msgspec.json.format(msgspec.json.encode(record), indent=1))
