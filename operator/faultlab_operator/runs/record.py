@@ -71,6 +71,8 @@ class CpuReading(msgspec.Struct, frozen=True, array_like=True):
     outside_s: float
     scheduling_delay_ms: float = 0.0
     """Not a total: the median pod's mean wait for a CPU since the reading before. 0 if not measured."""
+    queued_share: float | None = None
+    """Not a total: the pods' summed waits for a CPU, as a share of that time. None if not measured."""
 
 
 class MachineCpu(msgspec.Struct, frozen=True):

@@ -4,11 +4,11 @@ import asyncio
 import logging
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from statistics import median
 from typing import Any, Final
 
-from faultlab_chaos.contract.cpu import CpuCounters, ReadCpu
+from faultlab_chaos.contract.cpu import CpuCounters, ReadCpu, RunQueue
 from faultlab_chaos.contract.wire import PodRef
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.faults.agents import Agents
@@ -51,13 +51,19 @@ class MachineMeter:
         # The kernel takes a process for running while the hypervisor has its CPU.
         waiting_s = min(waiting_s + stolen_s / now.cores, length_s)
         outside_s = max(now.busy_s - before.busy_s - own_s, 0.0) + stolen_s
+        nodes = by_node.keys() & earlier.keys()
+        queues = [queue for node in nodes for queue in _diff_run_queues(earlier[node], by_node[node])]
+        queued_s = stolen_s + sum(queue.waited_s for queue in queues if queue)
+        # Other programs delay all pods. The median ignores the few that a fault starves on purpose.
+        delays_ms = [1000 * queue.waited_s / queue.timeslices for queue in queues if queue]
         self._keep(
             CpuReading(
                 time_ns,
                 round(self._latest.waiting_s + waiting_s, 3),
                 round(self._latest.own_s + own_s, 3),
                 round(self._latest.outside_s + outside_s, 3),
-                round(_scheduling_delay_ms(earlier, by_node), 3),
+                round(median(delays_ms or [0.0]), 3),
+                round(queued_s / length_s, 3) if queues and all(queues) and length_s > 0 else None,
             )
         )
 
@@ -84,20 +90,15 @@ def _own_s(before: CpuCounters, now: CpuCounters) -> float:
     return sum(max(each, 0.0) for each in used)
 
 
-def _scheduling_delay_ms(earlier: Mapping[str, CpuCounters], by_node: Mapping[str, CpuCounters]) -> float:
-    """Returns the median pod's mean wait for a CPU between two readings.
-
-    Other programs delay all pods. The median ignores the few that a fault starves on purpose.
-    """
-    delays_ms = []
-    for node in by_node.keys() & earlier.keys():
-        for pod, now in by_node[node].run_queues.items():
-            before = earlier[node].run_queues.get(pod)
-            if before is not None and now.timeslices > before.timeslices and now.waited_s >= before.waited_s:
-                delays_ms.append(
-                    1000 * (now.waited_s - before.waited_s) / (now.timeslices - before.timeslices)
-                )
-    return median(delays_ms or [0.0])
+def _diff_run_queues(before: CpuCounters, now: CpuCounters) -> Iterator[RunQueue | None]:
+    """Yields the growth of each running pod's counters, or None where ended threads took theirs along."""
+    for pod, queue in now.run_queues.items():
+        earlier = before.run_queues.get(pod, RunQueue(0.0, 0))
+        growth = RunQueue(queue.waited_s - earlier.waited_s, queue.timeslices - earlier.timeslices)
+        if growth.waited_s < 0 or growth.timeslices < 0:
+            yield None
+        elif growth.timeslices:
+            yield growth
 
 
 class CpuSampler:
