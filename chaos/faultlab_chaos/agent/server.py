@@ -23,10 +23,12 @@ from faultlab_chaos.agent.injections import InjectionKeeper
 from faultlab_chaos.agent.limits import MAX_BODY_BYTES
 from faultlab_chaos.agent.metrics import Metrics
 from faultlab_chaos.agent.probes import Probes
+from faultlab_chaos.agent.resource_usage import read_usage
 from faultlab_chaos.contract import traffic
 from faultlab_chaos.contract.cpu import ReadCpu
 from faultlab_chaos.contract.metering import ReadMeters
 from faultlab_chaos.contract.observation import Observe
+from faultlab_chaos.contract.resource_usage import ReadUsage
 from faultlab_chaos.contract.wire import (
     Capabilities,
     CollectProbes,
@@ -70,6 +72,7 @@ class Agent:
         self._injection_thread = ThreadPoolExecutor(1, "injections")
         self._latest_read: Future[InjectionsStatus] | None = None
         self._probe_thread = ThreadPoolExecutor(1, "probes")
+        self._usage_thread = ThreadPoolExecutor(1, "usage")
         self._probes = Probes(finder, self._probe_thread)
         self._finder = finder
         self._traffic = Traffic(finder)
@@ -89,6 +92,7 @@ class Agent:
         app.router.add_post("/v1/probes/collect", self._collect_probes)
         app.router.add_post("/v1/observe", _handler(Observe, self._observe))
         app.router.add_post("/v1/cpu", _handler(ReadCpu, self._read_cpu))
+        app.router.add_post("/v1/usage", _handler(ReadUsage, self._read_usage))
         app.router.add_post("/v1/meter", _handler(ReadMeters, self._read_meters))
         app.router.add_post("/v1/counters", _handler(ReadCounters, self._read_counters))
         app.router.add_post("/v1/traffic/open", _handler(traffic.OpenReceivers, self._traffic.open))
@@ -134,6 +138,7 @@ class Agent:
         await self._inject(self._keeper.close)
         self._injection_thread.shutdown()
         self._probe_thread.shutdown()
+        self._usage_thread.shutdown(cancel_futures=True)
 
     def _start_capability_checks(self) -> asyncio.Task[Capabilities]:
         """Starts the capability checks once: early, but not while adopted leases await renewal."""
@@ -224,6 +229,10 @@ class Agent:
 
     async def _read_cpu(self, request: ReadCpu) -> msgspec.Struct:
         return await asyncio.to_thread(read_cpu, self._finder, request)
+
+    async def _read_usage(self, request: ReadUsage) -> msgspec.Struct:
+        # Reading a container that leaks threads is slow, and must not use up the shared thread pool.
+        return await asyncio.wrap_future(self._usage_thread.submit(read_usage, self._finder, request))
 
     async def _read_meters(self, request: ReadMeters) -> msgspec.Struct:
         return await asyncio.to_thread(self._meters.read, request)

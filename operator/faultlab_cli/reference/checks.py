@@ -13,6 +13,7 @@ from faultlab_operator.judge.declared import NUMBERS
 from faultlab_operator.judge.expectations import ALWAYS_CHECKED
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.invariants import INVARIANTS
+from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import (
     AMPLIFICATION,
@@ -101,7 +102,7 @@ class Explained:
             return "any"
         if self.check.name == READY_ENDPOINTS:
             return "services"
-        if self.check.name in (*STEADY, RESTARTS, AMPLIFICATION.name):
+        if self.check.name in (*STEADY, RESTARTS, AMPLIFICATION.name, NO_LEAKS.name):
             return "any service or store under load"
         if self.check.name in FIGURES:
             return "stores whose members report this figure, during `warmUp`, `settle` or `timeline.N`"
@@ -198,6 +199,8 @@ def _fields(name: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
         return ("atMost",), endpoint
     if name == AMPLIFICATION.name:
         return ("atMost",), ("during", "relativeTo")
+    if name == NO_LEAKS.name:
+        return (), ("of", "tolerance", "drainTimeout")
     if name in OF_PODS:
         return (OF_PODS[name].by.healthy,), ("during",)
     if name in FIGURES or name in STEADY:

@@ -21,6 +21,7 @@ from faultlab_cli.simulated.users import Users
 from faultlab_operator.common.times import wall_ns
 from faultlab_operator.core import Key
 from faultlab_operator.errors import OperatorError
+from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge_run import judge_directory
 from faultlab_operator.loads.pod import load_config, load_pod_name
 from faultlab_operator.loads.resource import LoadTest
@@ -250,6 +251,8 @@ def only_cluster(scenario: Scenario) -> RaftCluster:
     }
     written = [scenario.spec.wire(), *(entry.fault.spec.wire() for entry in scenario.spec.timeline)]
     faults |= {field for field in ("nemesis", "flapping", "dryRun") for spec in written if spec.get(field)}
+    if any(is_leak_check(expectation.entry()) for expectation in scenario.spec.expectations):
+        raise CliError("the simulation has no containers for noLeaks to measure: use --world embedded")
     if errors := plan_errors(scenario.spec, 0):
         raise CliError("; ".join(errors))
     if faults:

@@ -14,6 +14,7 @@ from faultlab_operator.judge.checks.contents import unless_the_client_is_suspect
 from faultlab_operator.judge.checks.general import CHECKS, Findings, own_checks
 from faultlab_operator.judge.declared import ANOMALIES, NUMBERS, check_of_anomaly, declaration
 from faultlab_operator.judge.invariants import INVARIANTS
+from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.prevention import prevented, was_never_tested
 from faultlab_operator.judge.steady.requests import printable
 from faultlab_operator.runs.errors import SpecError
@@ -150,6 +151,8 @@ def _unknown(
     errors = []
     for index, entry in enumerate(expect):
         name, anomaly, part = entry.check, entry.anomaly, entry.of
+        if is_leak_check(entry):
+            continue  # Its `of` names pods, which may not exist yet.
         if name not in checks and anomaly not in anomalies:
             errors.append(
                 f"expect[{index}] is {msgspec.to_builtins(entry)!r}: write check: one of "

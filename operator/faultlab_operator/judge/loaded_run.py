@@ -1,7 +1,7 @@
 """Loads a run's directory for the judge, the report and comparisons."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
@@ -36,6 +36,7 @@ from faultlab_operator.runs.record import (
     read_run_events,
     without_secrets,
 )
+from faultlab_operator.runs.resource_usage import UsageRecord, read_usage_record
 from faultlab_operator.systems import SYSTEMS
 
 LAG_NS = 2 * NS_PER_S
@@ -55,6 +56,7 @@ class RecordedRun:
     On disk for a long run: see `faultlab.history.table`.
     """
     events: list[RunEvent]
+    resource_usage: UsageRecord = field(default_factory=UsageRecord)
 
     @cached_property
     def rivals(self) -> tuple[str, ...]:
@@ -157,14 +159,15 @@ def load_run(directory: Path, long_history: Iterable[Event] | None = None) -> Re
     record, events = read_record(directory), read_run_events(directory)
     record = _noting_truncation(_masked(record), history_bytes(directory), len(events))
     path, events = directory / HISTORY_FILE, _until_done(events)
+    usage = read_usage_record(directory)
     try:
         if is_long(path):
             stored = _stored(path, long_history)
-            return RecordedRun(record, stored, stored.operations, events)
+            return RecordedRun(record, stored, stored.operations, events, resource_usage=usage)
         history = list(read_events(path)) if path.exists() else []
     except HistoryError as error:
         raise RecordError(str(error)) from error
-    return RecordedRun(record, history, paired(history), events)
+    return RecordedRun(record, history, paired(history), events, resource_usage=usage)
 
 
 def _masked(record: RunRecord) -> RunRecord:

@@ -16,6 +16,14 @@ _Spec = dict[str, Any]
 """A part of the spec whose fields depend on a kind, or whose presence is all that matters."""
 
 
+class Tolerance(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """The growth that `noLeaks` allows each container. None selects the default."""
+
+    memory: str | None = None
+    file_descriptors: int | None = None
+    threads: int | None = None
+
+
 class ExpectEntry(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     """One entry of `spec.expect`. It has either a `check` or an `anomaly`."""
 
@@ -29,6 +37,8 @@ class ExpectEntry(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
     endpoint: str | None = None
     prevented_by: str | None = None
     forbidden: bool | None = None
+    tolerance: Tolerance | None = None
+    drain_timeout: str | None = None
 
     @property
     def part(self) -> str | None:
@@ -58,6 +68,7 @@ class Transactions(msgspec.Struct, frozen=True):
 class Load(msgspec.Struct, frozen=True, rename="camel"):
     """`spec.load`."""
 
+    users: int = 20
     workers: int = 1
     arrival: Arrival = Arrival()
     operation_timeout: str = "1s"

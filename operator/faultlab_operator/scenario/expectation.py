@@ -5,7 +5,9 @@ from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
+from faultlab_operator.faults.stress.resource import Size
 from faultlab_operator.judge.figures.catalog import FIGURES
+from faultlab_operator.judge.leaks.declaration import DEFAULT_DRAIN_TIMEOUT, NO_LEAKS
 from faultlab_operator.judge.steady.catalog import (
     AMPLIFICATION,
     BY_ANOMALY,
@@ -17,7 +19,7 @@ from faultlab_operator.judge.steady.catalog import (
     WITH_ANOMALY,
 )
 from faultlab_operator.resources.base import Model, OneOf, Rule, worded
-from faultlab_operator.resources.duration import ADVICE, cel_pattern
+from faultlab_operator.resources.duration import ADVICE, Duration, cel_pattern
 from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Measure
@@ -76,6 +78,20 @@ def has_duration_bounds(entry: Mapping[str, object]) -> bool:
     return check in _TIMES or (check == "p99" and not entry.get("relativeTo"))
 
 
+class Tolerance(Model):
+    """For noLeaks: how far each container may stay above its level before the faults."""
+
+    memory: Size | None = Field(
+        default=None, description="A size such as 64Mi. By default 25% of that level, and at least 32Mi."
+    )
+    file_descriptors: int | None = Field(
+        default=None, ge=0, le=1_000_000, description="By default 10, plus 2 for each user of the load."
+    )
+    threads: int | None = Field(
+        default=None, ge=0, le=1_000_000, description="By default 10, plus 1 for each user of the load."
+    )
+
+
 class Expectation(Model):
     """One thing that must hold for the run to be a Pass: a check, or an anomaly that must occur."""
 
@@ -92,7 +108,8 @@ class Expectation(Model):
     )
     of: Annotated[str, Field(min_length=1, max_length=63)] | None = Field(
         default=None,
-        description="The part of the system to check, such as one backend of a comparison; all by default.",
+        description="The part of the system to check, such as one backend of a comparison; all by default. "
+        "For noLeaks, the name of a workload, pod or container.",
     )
     at_most: Annotated[str, Field(max_length=16)] | None = Field(
         default=None,
@@ -116,6 +133,13 @@ class Expectation(Model):
         default=None,
         description="Bounds one endpoint of a service, as the verdict lists it (GET /cart), or by Locust's "
         "name alone (/cart) for all methods. By default all requests count together.",
+    )
+    tolerance: Tolerance | None = None
+    drain_timeout: Duration | None = Field(
+        default=None,
+        description="For noLeaks: the load goes on for up to this long after the last heal while a container "
+        f"is above its tolerance. By default {DEFAULT_DRAIN_TIMEOUT}. It counts towards the scenario's "
+        "`timeout`.",
     )
     prevented_by: Annotated[str, Field(min_length=1, max_length=256)] | None = Field(
         default=None,
@@ -206,6 +230,12 @@ class Expectation(Model):
         Rule(
             f"!has(self.endpoint) || {_about(list(STEADY))}",
             f"endpoint belongs to the checks {', '.join(STEADY)}: leave it out here",
+        ),
+        Rule(
+            "!(has(self.tolerance) || has(self.drainTimeout)) || "
+            f"(has(self.check) && self.check == '{NO_LEAKS.name}') || "
+            f"(has(self.anomaly) && self.anomaly == '{NO_LEAKS.anomaly}')",
+            f"tolerance and drainTimeout belong to check: {NO_LEAKS.name}: leave them out here",
         ),
     )
 

@@ -146,6 +146,11 @@ class Diagnostics(Model):
     response_bodies: bool = Field(
         default=True, description="Keep the beginning of one response body for each kind of failed request."
     )
+    resource_usage: bool = Field(
+        default=True,
+        description="Record the memory, file descriptors and threads of the systems' containers. The check "
+        "noLeaks needs them. They need no label on the namespace.",
+    )
 
 
 class FaultSelector(OpenModel):
@@ -444,6 +449,10 @@ class ScenarioSpec(Model):
     @property
     def keeps_response_bodies(self) -> bool:
         return self.diagnostics is None or self.diagnostics.response_bodies
+
+    @property
+    def keeps_resource_usage(self) -> bool:
+        return self.diagnostics is None or self.diagnostics.resource_usage
 
     @property
     def expectations(self) -> list[Expectation]:

@@ -21,6 +21,8 @@ from faultlab_operator.judge.checks.of_systems import run_system_check
 from faultlab_operator.judge.figures.bounds import FigureChecks
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.invariants import check_invariants, system_runs
+from faultlab_operator.judge.leaks.check import check_leaks
+from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
@@ -121,6 +123,10 @@ def _of_pods(entry: ExpectEntry, findings: Findings) -> CheckRecord:
 
 def _amplification(entry: ExpectEntry, findings: Findings) -> CheckRecord:
     return check_amplification(entry, findings.measured.run, findings.steady_state.timeline)
+
+
+def _check_leaks(entry: ExpectEntry, findings: Findings) -> CheckRecord:
+    return check_leaks(entry, findings.measured.run, findings.steady_state.machines)
 
 
 def _leader_changed(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
@@ -316,6 +322,7 @@ _DECLARED: Final = (
     *(check.decided(Expected(_figure)) for check in (*FIGURES.values(), *STEADY.values())),
     *(check.decided(Expected(_of_pods)) for check in OF_PODS.values()),
     AMPLIFICATION.decided(Expected(_amplification)),
+    NO_LEAKS.decided(Expected(_check_leaks)),
     AUDIT.decided(Expected(lambda _, findings: all_audits(findings.audits), safety=True)),
 )
 CHECKS: Final[Mapping[str, Check[Expected]]] = {check.name: check for check in _DECLARED}

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping
 from math import ceil
 from typing import Final, NamedTuple
 
+from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems.checks import Check
@@ -141,7 +142,7 @@ _DECLARED_OF_PODS: Final = (
 )
 OF_PODS: Final[Mapping[str, Check[Bounded]]] = {check.name: check for check in _DECLARED_OF_PODS}
 """The checks that rest on the Kubernetes API, and not on requests. Each takes its `healthy` bound only."""
-OF_SERVICES: Final = (*STEADY, *OF_PODS, AMPLIFICATION.name, AUDIT.name)
+OF_SERVICES: Final = (*STEADY, *OF_PODS, AMPLIFICATION.name, NO_LEAKS.name, AUDIT.name)
 """The names of all checks that a service can be expected to pass."""
 
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.judge.checks.general import CHECKS
 from faultlab_operator.judge.declared import ANOMALIES, NUMBERS
+from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.steady.catalog import (
     AMPLIFICATION,
     AUDIT,
@@ -45,6 +46,8 @@ def steady_state_errors(spec: ScenarioSpec, *, of_requests: bool) -> Iterator[st
             yield f"expect[{index}]: {error}"
         elif _check_name(entry) == AUDIT.name and (spec.load is None or spec.load.locustfile is None):
             yield f"expect[{index}]: an audit is a listener in a Locust file: give one with --locustfile"
+        elif is_leak_check(entry) and not spec.keeps_resource_usage:
+            yield f"expect[{index}]: noLeaks needs resource samples: remove diagnostics.resourceUsage: false"
         elif check_of(entry) == AMPLIFICATION.name and not counts_calls:
             yield f"expect[{index}]: amplification needs an {' or '.join(counting)} in the timeline"
     if of_requests and not any(_check_name(entry) in OF_SERVICES for entry in expect):

@@ -1,0 +1,181 @@
+"""Decides `noLeaks`. Pure.
+
+Only a container that ran from before the first fault until the end can fail the check, or earn its pass.
+"""
+
+from collections.abc import Sequence
+from itertools import pairwise
+from statistics import median_low
+from typing import Final
+
+from faultlab.contract.lesson import Damage, Figure
+from faultlab.contract.run import CheckRecord
+from faultlab.history.table import between
+from faultlab_operator.common.formatting import counted, duration, names, quantity
+from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.common.workloads import few
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.leaks.declaration import NO_LEAKS
+from faultlab_operator.judge.leaks.growth import LEVEL_SAMPLES, TREND_SAMPLES, Growth, UsageComparison
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.steady.machine import ADVICE, Machines
+from faultlab_operator.runs.resource_usage import ContainerUsage, Resource
+from faultlab_operator.runs.scenario_spec import ExpectEntry
+
+MAX_NAMED: Final = 3
+FINAL_PERIOD_NS: Final = 10 * NS_PER_S
+MAX_PLATEAU_DRIFT: Final = 0.1
+"""Usage has levelled off if it moved by at most this share of its growth in the final period."""
+
+
+def check_leaks(entry: ExpectEntry, run: RecordedRun, machines: Machines) -> CheckRecord:
+    """Evaluates an entry of `spec.expect`. Raises SpecError if it has a malformed value."""
+    usage = run.resource_usage
+    if not usage.containers:
+        return _unknown("the containers' resource usage was not recorded")
+    if not usage.onsets_ns or usage.healed_ns is None or run.record.load_started_at is None:
+        return _unknown("the run ended before the system could settle")
+    comparison = UsageComparison(usage, entry, run.record.scenario_spec.load.users)
+    if entry.of and not comparison.containers:
+        workloads = few(sorted({container.workload for container in usage.containers.values()}))
+        return _unknown(
+            f"no workload, pod or container is named {entry.of}: write one of {', '.join(workloads)}"
+        )
+
+    zero_ns = wall_ns(run.record.load_started_at)
+    final_period = Window(usage.end_ns - zero_ns - FINAL_PERIOD_NS, usage.end_ns - zero_ns)
+    problems = ["the run had too many containers to record all"] if usage.truncated else []
+    leaks, backlogs = [], []
+    for container in comparison.containers:
+        if problem := _explain_missing_data(container, comparison, usage.error):
+            problems.append(problem)
+            continue
+        for growth in comparison.compare(container):
+            if growth.excess <= 0:
+                continue
+            if machines.disturbed([final_period]) and _may_be_backlog(growth, comparison, run, final_period):
+                backlogs.append(_describe(growth))
+            elif excuse := _explain_growth(growth, comparison):
+                problems.append(f"{_describe(growth)}, but {excuse}")
+            else:
+                leaks.append(growth)
+    if leaks:
+        return _report_leaks(leaks, comparison, zero_ns)
+    if backlogs:
+        cause = machines.describe([final_period], "at the end")
+        return _unknown(f"{_join(backlogs)}; this may be a backlog, as {cause}: {ADVICE}", busy_machine=True)
+    return _unknown(_join(problems)) if problems else _report_survivors(comparison)
+
+
+def _explain_missing_data(container: ContainerUsage, comparison: UsageComparison, agent_error: str) -> str:
+    """Returns why the container's samples cannot rule out a leak, or an empty string."""
+    if container.state == "killed":
+        return ""
+    if container.state == "ended":
+        return f"{container.label} restarted or was replaced, which hides a leak"
+    if not comparison.has_final_samples(container):
+        return f"{container.label} has too few samples after the fault" + (agent_error and f": {agent_error}")
+    if not comparison.compare(container):
+        return f"{container.label} has no samples before the fault: {agent_error or 'raise warmUp.duration'}"
+    return ""
+
+
+def _explain_growth(growth: Growth, comparison: UsageComparison) -> str:
+    """Returns why growth beyond the tolerance does not prove a leak, or an empty string."""
+    if growth.container.state == "killed":
+        return "a fault ended the container before it could drain"
+    if comparison.is_new(growth.container):
+        return "the container is new, and the first figure is that of its predecessors"
+    if not comparison.drain_expired:
+        return "the load ended before drainTimeout: raise timeout, or let the load run longer"
+    if _measure_drift(growth, comparison) < -MAX_PLATEAU_DRIFT:
+        return "usage was still falling: raise drainTimeout"
+    if _extrapolate_warm_up(growth, comparison) >= growth.excess:
+        return "usage was already growing before the fault: raise warmUp.duration to see if it levels off"
+    return ""
+
+
+def _may_be_backlog(growth: Growth, comparison: UsageComparison, run: RecordedRun, period: Window) -> bool:
+    """A backlog changes in size, or is full and fails requests. A leak stays while requests are served."""
+    if abs(_measure_drift(growth, comparison)) > MAX_PLATEAU_DRIFT:
+        return True
+    # Later requests may have been cut off by the end of the load.
+    operations = between(run.operations, period.start_ns, period.end_ns - period.length_ns // 2)
+    outcomes = [operation.outcome == "ok" for operation in operations if operation.f != "cas"]
+    return not outcomes or not all(outcomes)
+
+
+def _measure_drift(growth: Growth, comparison: UsageComparison) -> float:
+    """Returns the change of usage in the final period, as a share of the whole growth."""
+    start_ns = max(comparison.healed_ns, comparison.end_ns - FINAL_PERIOD_NS)
+    values = [
+        sample.get(growth.resource) for sample in growth.container.samples if sample.time_ns >= start_ns
+    ]
+    return (growth.after - min(values[:LEVEL_SAMPLES], default=growth.after)) / max(1, growth.amount)
+
+
+def _extrapolate_warm_up(growth: Growth, comparison: UsageComparison) -> float:
+    """Returns the growth that the trend before the first fault predicts for the end of the run."""
+    rates = []
+    for first, second in pairwise(growth.container.samples_before(comparison.onset_ns, TREND_SAMPLES)):
+        change = second.get(growth.resource) - first.get(growth.resource)
+        rates.append(change / max(1, second.time_ns - first.time_ns))
+    return median_low(rates or [0.0]) * (comparison.end_ns - comparison.onset_ns)
+
+
+def _report_leaks(leaks: Sequence[Growth], comparison: UsageComparison, zero_ns: int) -> CheckRecord:
+    leaks = sorted(leaks, key=lambda leak: leak.amount / max(1, leak.tolerance), reverse=True)
+    figures = []
+    for resource in Resource:
+        if total := sum(leak.amount for leak in leaks if leak.resource is resource):
+            label = f"{resource.label.capitalize()} not released"
+            figures.append(Figure(f"{resource.value}Leaked", label, total, resource.unit, harm=True))
+    onsets_ns = tuple(sorted(_find_onset_ns(leak) - zero_ns for leak in leaks))
+    waited = duration(comparison.end_ns - comparison.healed_ns)
+    clause = f"resources were not released ({_join([_describe(leak) for leak in leaks])})"
+    details = [
+        f"{_describe(leak)} (tolerance {quantity(leak.tolerance, leak.resource.unit)})" for leak in leaks
+    ]
+    message = f"not released within {waited} of the heal: {_join(details)}"
+    damage = Damage(leaks[0].amount, leaks[0].resource.unit, clause, onsets_ns)
+    return CheckRecord(NO_LEAKS.name, "fail", 0, 0.0, message, damage=damage, figures=tuple(figures))
+
+
+def _find_onset_ns(leak: Growth) -> int:
+    """Returns the wall time from which usage stayed above the tolerance."""
+    onset_ns = 0
+    for sample in reversed(leak.container.samples):
+        if sample.get(leak.resource) <= leak.before + leak.tolerance:
+            break
+        onset_ns = sample.time_ns
+    return onset_ns
+
+
+def _report_survivors(comparison: UsageComparison) -> CheckRecord:
+    original = [container for container in comparison.containers if not comparison.is_new(container)]
+    killed = [container.label for container in original if container.state == "killed"]
+    survivors = len(original) - len(killed)
+    if not survivors:
+        return _unknown("no container ran from before the fault until the end, and a restart hides a leak")
+    held = f"resource usage returned to its level in {counted(survivors, 'container')}"
+    if killed:
+        held += f" (not counting {names(few(killed))}, which a fault ended)"
+    return CheckRecord(NO_LEAKS.name, "pass", 0, 0.0, held, held=held)
+
+
+def _describe(growth: Growth) -> str:
+    before, after = (
+        quantity(growth.before, growth.resource.unit),
+        quantity(growth.after, growth.resource.unit),
+    )
+    return f"{growth.resource.label} of {growth.container.label} rose from {before} to {after}"
+
+
+def _join(clauses: Sequence[str]) -> str:
+    distinct = list(dict.fromkeys(clauses))
+    rest = f"; and {len(distinct) - MAX_NAMED} more" if len(distinct) > MAX_NAMED else ""
+    return "; ".join(distinct[:MAX_NAMED]) + rest
+
+
+def _unknown(message: str, *, busy_machine: bool = False) -> CheckRecord:
+    return CheckRecord(NO_LEAKS.name, "unknown", 0, 0.0, message, busy_machine=busy_machine)

@@ -1,0 +1,144 @@
+"""Compares containers' resource usage at the end of a run with their usage before its faults. Pure.
+
+The operator uses this to decide how long a run settles, and the judge to decide `noLeaks`.
+"""
+
+from dataclasses import dataclass
+from statistics import median_high
+from typing import Final
+
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S
+from faultlab_operator.judge.leaks.declaration import DEFAULT_DRAIN_TIMEOUT
+from faultlab_operator.resources.duration import Duration
+from faultlab_operator.runs.errors import SpecError
+from faultlab_operator.runs.resource_usage import ContainerUsage, Resource, UsageRecord
+from faultlab_operator.runs.scenario_spec import ExpectEntry, Tolerance
+
+LEVEL_SAMPLES: Final = 3
+"""A level rests on this many consecutive samples, so that one spike decides nothing."""
+TREND_SAMPLES: Final = 5
+MAX_SAMPLE_AGE_NS: Final = 5 * NS_PER_S
+MIN_MEMORY_TOLERANCE_BYTES: Final = 32 * 2**20
+MIN_COUNT_TOLERANCE: Final = 10
+_SIZE_UNITS: Final = {"M": 10**6, "Mi": 2**20, "G": 10**9, "Gi": 2**30}
+
+
+@dataclass(frozen=True)
+class Growth:
+    """One resource of one container, before and after the faults."""
+
+    container: ContainerUsage
+    resource: Resource
+    before: int
+    after: int
+    tolerance: int
+
+    @property
+    def amount(self) -> int:
+        return self.after - self.before
+
+    @property
+    def excess(self) -> int:
+        return self.amount - self.tolerance
+
+
+def measure_level(container: ContainerUsage, resource: Resource, time_ns: int) -> int | None:
+    """Returns the typical usage just before this time, or None without a recent sample."""
+    samples = container.samples_before(time_ns, LEVEL_SAMPLES)
+    if not samples or time_ns - samples[-1].time_ns > MAX_SAMPLE_AGE_NS:
+        return None
+    return median_high(sample.get(resource) for sample in samples)
+
+
+class UsageComparison:
+    """Applies one entry of `spec.expect` to the samples of a run that has begun to settle."""
+
+    def __init__(self, usage: UsageRecord, entry: ExpectEntry, users: int) -> None:
+        """`users` is the load's concurrency. Raises SpecError if the entry has a malformed value."""
+        assert usage.onsets_ns
+        assert usage.healed_ns is not None
+        self.onset_ns, self.healed_ns, self.end_ns = usage.onsets_ns[0], usage.healed_ns, usage.end_ns
+        self._users = users
+        tolerance = entry.tolerance or Tolerance()
+        try:
+            drain_timeout = Duration(entry.drain_timeout) if entry.drain_timeout else DEFAULT_DRAIN_TIMEOUT
+            self._tolerances = {
+                Resource.MEMORY: _parse_size(tolerance.memory) if tolerance.memory else None,
+                Resource.FILE_DESCRIPTORS: tolerance.file_descriptors,
+                Resource.THREADS: tolerance.threads,
+            }
+        except ValueError as error:
+            raise SpecError(f"expect noLeaks: {error}") from error
+        self.drain_expired = self.end_ns - self.healed_ns >= drain_timeout.ms * NS_PER_MS
+        self.containers: list[ContainerUsage] = []
+        """The containers that the entry selects, except those that ended well before the first fault."""
+        self._workload_levels: dict[tuple[str, str, Resource], int] = {}
+        for container in usage.containers.values():
+            is_selected = entry.of in (None, container.workload, container.pod, container.name)
+            if is_selected and container.last_seen_ns >= self.onset_ns - MAX_SAMPLE_AGE_NS:
+                self._add(container)
+
+    def is_new(self, container: ContainerUsage) -> bool:
+        """Whether the container started after the first fault began."""
+        return container.first_seen_ns >= self.onset_ns
+
+    def has_final_samples(self, container: ContainerUsage, count: int = LEVEL_SAMPLES) -> bool:
+        """Whether the container has `count` samples since the heal, and a recent one among them."""
+        samples = container.samples[-count:]
+        if len(samples) < count or samples[0].time_ns < self.healed_ns:
+            return False
+        return self.end_ns - samples[-1].time_ns <= MAX_SAMPLE_AGE_NS
+
+    def compare(self, container: ContainerUsage, count: int = LEVEL_SAMPLES) -> list[Growth]:
+        """Compares the lowest of the last `count` samples with the baseline; empty if either is missing.
+
+        The baseline of a new container is the highest one among its workload's containers of that name.
+        """
+        growths = []
+        for resource in Resource:
+            if self.is_new(container):
+                before = self._workload_levels.get((container.workload, container.name, resource))
+            else:
+                before = measure_level(container, resource, self.onset_ns)
+            if before is not None and container.samples:
+                after = min(sample.get(resource) for sample in container.samples[-count:])
+                growths.append(Growth(container, resource, before, after, self._tolerate(resource, before)))
+        return growths
+
+    def needs_more_time(self) -> bool:
+        """Whether a running container lacks samples or is above its tolerance, and may still drain."""
+        if self.drain_expired:
+            return False
+        for container in self.containers:
+            if container.state != "running":
+                continue
+            if not self.has_final_samples(container, TREND_SAMPLES):
+                return True
+            # One sample fewer than the judge takes, because another may arrive before the load stops.
+            if any(growth.excess > 0 for growth in self.compare(container, LEVEL_SAMPLES - 1)):
+                return True
+        return False
+
+    def _add(self, container: ContainerUsage) -> None:
+        self.containers.append(container)
+        for resource in Resource:
+            level = measure_level(container, resource, self.onset_ns)
+            if level is not None:
+                key = (container.workload, container.name, resource)
+                self._workload_levels[key] = max(level, self._workload_levels.get(key, 0))
+
+    def _tolerate(self, resource: Resource, baseline: int) -> int:
+        """By default, pools may grow until each user has a thread, and a connection in and out."""
+        if (configured := self._tolerances[resource]) is not None:
+            return configured
+        if resource is Resource.MEMORY:
+            return max(MIN_MEMORY_TOLERANCE_BYTES, baseline // 4)
+        return MIN_COUNT_TOLERANCE + self._users * (1 if resource is Resource.THREADS else 2)
+
+
+def _parse_size(text: str) -> int:
+    digits = text.rstrip("MGi")
+    unit = text.removeprefix(digits)
+    if not digits.isdecimal() or unit not in _SIZE_UNITS:
+        raise ValueError(f"{text!r} is not a size such as 64Mi")
+    return int(digits) * _SIZE_UNITS[unit]
