@@ -33,6 +33,7 @@ from faultlab_operator.report.embedded_replay import embed_replay
 from faultlab_operator.report.glossary import explained
 from faultlab_operator.report.heat import heat_maps
 from faultlab_operator.report.inline import source_hash
+from faultlab_operator.report.resource_usage import render_usage_charts
 from faultlab_operator.report.series import Buckets, bucketed, role_lanes
 from faultlab_operator.report.service import RequestCharts
 from faultlab_operator.report.templating import render
@@ -87,6 +88,7 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         "glossary": _glossary(run, verdict, description),
         "parts": [(part.name, part.expected, part.why, part.happened) for part in verdict.parts],
         "lanes": "" if run.record.of_requests else lanes_of(run, time_axis),
+        "resource_usage": render_usage_charts(run, time_axis),
         "heat_maps": heat_maps(verdict.heat_maps, time_axis),
         "tables": sections.tables((*verdict.tables, *traffic_tables(verdict))),
         "checks": checks,
