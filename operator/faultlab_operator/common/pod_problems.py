@@ -21,6 +21,10 @@ DEPENDENCY_TIMEOUT: Final = timedelta(seconds=60)
 """How long a pod may need to serve after it is Ready, as a database without a readiness probe does."""
 READY_TIMEOUT: Final = timedelta(seconds=60)
 """How long a running container may stay unready after a fault, beyond the delays of its probes."""
+MIN_UPTIME: Final = timedelta(seconds=5)
+"""How long a container must run after a crash to count as recovered."""
+MAX_CRASH_INTERVAL: Final = timedelta(seconds=30)
+"""The longest time between a start and a crash that is recognized as a crash loop."""
 
 _ROUNDING: Final = timedelta(seconds=1)
 """Kubernetes gives times in whole seconds."""
@@ -130,6 +134,35 @@ def crashes(pods: Sequence[Pod]) -> tuple[Crash, ...]:
             if ended["exitCode"] not in _KILLED or ended.get("reason") == "OOMKilled":
                 found.append(Crash(pod["metadata"]["name"], container.get("name", ""), ended["exitCode"]))
     return tuple(found)
+
+
+def describe_instability(pod: Pod, healed: datetime, now: datetime) -> str:
+    """Describes a container that is down or may be in a crash loop; empty if the pod has none.
+
+    Such a container can be ready between two crashes, so it has to outlive its previous instance.
+    """
+    for spec in containers_of(pod):
+        status = container_status(pod, spec["name"])
+        state = status.get("state") or {}
+        ended = state.get("terminated") or (status.get("lastState") or {}).get("terminated")
+        if not ended:
+            continue
+        exited = f"its container {spec['name']} exited with code {ended.get('exitCode')}"
+        started = (state.get("running") or {}).get("startedAt")
+        if not started:
+            return f"{exited} and has not been restarted yet"
+        if now - parse_time(started) < _compute_min_uptime(ended, healed):
+            return f"{exited} and has only just been restarted"
+    return ""
+
+
+def _compute_min_uptime(ended: Mapping[str, Any], healed: datetime) -> timedelta:
+    finished = ended.get("finishedAt")
+    if finished and parse_time(finished) > healed:
+        lifetime = parse_time(finished) - parse_time(ended.get("startedAt") or finished)
+        return MIN_UPTIME + min(lifetime, MAX_CRASH_INTERVAL)
+    # Before the heal, a signal or a clean exit was the fault's doing.
+    return timedelta() if ended.get("exitCode") in (0, *_KILLED) else MIN_UPTIME
 
 
 def ready_pods(pods: Sequence[Pod]) -> set[str]:

@@ -481,6 +481,13 @@ POD_UNREADY: Final = Doubt(
     remedy="Read its log, or lengthen settle",
     invalidates=False,
 )
+MEMBER_NOT_SERVING: Final = Doubt(
+    name="memberNotServing",
+    condition="A member of the store did not serve again after the faults.",
+    words="{members} did not serve again after the faults. {remedy}",
+    remedy="Read the member's log. If it only needs more time, raise timeout and settle",
+    invalidates=False,
+)
 
 DOUBTS: Final = {each.name: each for each in list(globals().values()) if isinstance(each, Doubt)}
 """All doubts by name, in the order above."""

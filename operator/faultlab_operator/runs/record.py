@@ -134,6 +134,8 @@ class RunRecord(msgspec.Struct, frozen=True, rename="camel", dict=True):
     """The members' containers that had crashed, and were not ready again at the end."""
     unready: tuple[Unready, ...] = ()
     """The containers of the user's own pods that the faults left unready at the end."""
+    not_serving: dict[str, str] = {}
+    """Why a member of the store did not serve at the end of the settling, by its name."""
     endpoints: EndpointsRecord | None = None
     """None unless the load went to a Service, and in records of earlier releases."""
     restarts: RestartsRecord | None = None
@@ -255,6 +257,7 @@ def without_secrets(record: RunRecord, secrets: Secrets) -> RunRecord:
         calls=tuple(
             msgspec.structs.replace(each, calls=secrets.masker.mask(each.calls)) for each in record.calls
         ),
+        not_serving={member: secrets.masker.mask(why) for member, why in record.not_serving.items()},
         reasons=tuple(dict.fromkeys(map(secrets.masker.mask, record.reasons))),
     )
 

@@ -13,6 +13,7 @@ from faultlab_operator.core import Key, rfc3339
 from faultlab_operator.errors import KubeError, NotFound, StorageError
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.state import BEGIN_AT, HEAL_NOW
+from faultlab_operator.judge.unrecovered import describe_members
 from faultlab_operator.runs.limits import BYTES_PER_OPERATION, transfer_timeout_s
 from faultlab_operator.runs.record import HISTORY_FILE
 from faultlab_operator.runs.store import RunStore
@@ -53,6 +54,7 @@ from faultlab_operator.scenario.world import (
     CollectHistory,
     CreateFault,
     DryRun,
+    FaultSeen,
     FinishLoad,
     HealFault,
     Judge,
@@ -111,6 +113,7 @@ class KubernetesWorld:
             lead_s=0.0 if scenario.spec.load and scenario.spec.load.stop else FAULT_LEAD_S,
             recovered_for=None if run.recovery.problem else run.recovery.index,
             lagging=run.recovery.problem,
+            awaits_members=self._observe_members(load, list(faults.values())),
             starting=any(each.state == "starting" for each in unready),
             last_requests=run.last_periods.count(
                 scenario.spec, progress_of(scenario.status), load.status, self._services.clock.now()
@@ -199,7 +202,22 @@ class KubernetesWorld:
         status = self._services.loads.status(self._namespace, load_name(self._scenario))
         return observation.see_load(self._scenario, self._services.cache, status)
 
+    def _observe_members(self, load: LoadSeen, faults: list[FaultSeen]) -> bool:
+        """Follows the members of the system under load, and returns `Observation.awaits_members`."""
+        key, progress = loaded_system(self._scenario), progress_of(self._scenario.status)
+        if key is None or progress.phase not in _WITH_LOAD or load.of_requests:
+            return False
+        system = self._services.cache.get(*key)
+        members = () if system is None else SYSTEMS[key.kind].topology.members(system)
+        views = {name: view for name, view in self._services.members.statuses(key).items() if name in members}
+        self._run.serving.observe(views, load.status, faults, self._services.clock.now())
+        return self._run.check_members(self._scenario, progress, [fault.record for fault in faults])
+
     async def _finish(self) -> None:
+        if self._run.not_serving:
+            # An operator that takes over cannot measure this again once the load has ended.
+            with contextlib.suppress(OSError):
+                self._write_record(progress_of(self._scenario.status))
         if self._scenario.spec.load is None:
             await self._run.writers.finish()
         else:
@@ -223,7 +241,11 @@ class KubernetesWorld:
         await run.ask_nodes(nemesis, key.namespace, members)
         if run.recovery.index != index:
             run.recovery = Recovery(index)
-        run.recovery.check(members, views)
+        if problems := run.find_serving_problems():
+            run.recovery.problem = f"{describe_members(problems)} did not serve again"
+            run.report_waiting(problems)
+        else:
+            run.recovery.check(members, views)
         # The dry run does not know the members of every system.
         errors = [] if system is None else target_errors(nemesis, system)
         run.refusals = (*errors, *nothing_left(nemesis, run.left_out))

@@ -380,7 +380,7 @@ def _replacing_s(fault: FaultRecord, now: datetime) -> float:
 
 
 def _nemesis(context: _Context, planned: Sequence[Scripted | Drawn]) -> Step:
-    """Begins the next drawn fault, or ends the phase, once the last is healed and all have caught up."""
+    """Begins the next drawn fault, or ends the phase, once the last is healed and all have recovered."""
     seen, index = context.seen, len(context.seen.faults)
     if seen.refusals:
         return context.break_off(seen.refusals[0])
@@ -509,6 +509,7 @@ def _settle(context: _Context) -> Step:
         cut_short = timeout_reason(context.spec, "Settle", context.seen)
     if left <= 0:
         waits = awaits_readiness(context.spec, context.seen)
+        waits = waits or (context.seen.awaits_members and -left < RECOVERY_TIMEOUT_S)
         waits = waits or awaits_last_answers(context.spec, context.seen.load.status, -left)
         waits = waits or (
             not _load_is_over(context.seen) and lacks_last_requests(context.spec, context.seen, -left)

@@ -21,6 +21,7 @@ from faultlab_operator.common.times import format_time, from_wall_ns, load_start
 from faultlab_operator.core import Key
 from faultlab_operator.core.cache import Object
 from faultlab_operator.faults.agents import Agents
+from faultlab_operator.judge.unrecovered import describe_members, select_required
 from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.limits import check_timeout_s
@@ -53,6 +54,8 @@ from faultlab_operator.scenario.nemesis.spec import Nemesis
 from faultlab_operator.scenario.observation import Plain, see_faults
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.run_record import LoadAccount, corrupted_pods, names_of, run_record
+from faultlab_operator.scenario.serving import ServingMonitor
+from faultlab_operator.scenario.steady.guards import settle_s
 from faultlab_operator.scenario.steady.last_periods import LastPeriods
 from faultlab_operator.scenario.world import FaultSeen, Progress
 from faultlab_operator.services import Services
@@ -98,6 +101,10 @@ class OngoingRun:
         """Why the judge cannot be started; empty while it may."""
         self.writers = Writers(services, scenario.metadata.namespace)
         self.recovery = Recovery()
+        self.serving = ServingMonitor()
+        self.not_serving: dict[str, str] = {}
+        """See `RunRecord.not_serving`."""
+        self._reported_members: set[str] = set()
         self.recovered_system: Object | None = None
         """The system under load at the latest check of its recovery."""
         self.left_out: dict[str, str] = {}
@@ -203,6 +210,30 @@ class OngoingRun:
         now = self._services.clock.now()
         return unready_since(self._existing_pods(), min(onsets), healed, now, self._standbys)
 
+    def find_serving_problems(self) -> dict[str, str]:
+        """Returns why each member of the system under load does not serve, by name."""
+        pods = {pod["metadata"]["name"]: pod for pod in self._member_pods()}
+        return self.serving.find_problems(pods, self._services.clock.now())
+
+    def check_members(self, scenario: Scenario, progress: Progress, faults: Sequence[FaultRecord]) -> bool:
+        """Updates `not_serving` while a store settles, and returns whether to wait for a member."""
+        since = progress.started_at("Settle")
+        # A run with an unverified heal cannot pass anyway, and its fault says what is missing.
+        if progress.phase != "Settle" or since is None or not all(fault.heal_verified_at for fault in faults):
+            return False
+        self.not_serving = self.find_serving_problems()
+        expect = [expectation.entry() for expectation in scenario.spec.expectations]
+        required = select_required(self.not_serving, expect, corrupted_pods(faults))
+        if (self._services.clock.now() - since).total_seconds() >= settle_s(scenario.spec):
+            self.report_waiting(required)
+        return bool(required)
+
+    def report_waiting(self, problems: dict[str, str]) -> None:
+        """Adds a progress event the first time that the run waits for a member."""
+        if problems.keys() - self._reported_members:
+            self._reported_members.update(problems)
+            self._report(f"waiting for {describe_members(problems)} to serve again")
+
     def note_standbys(self) -> None:
         pods = self._existing_pods()
         self._standbys = {pod["metadata"]["name"] for pod in pods} - ready_pods(pods)
@@ -290,6 +321,7 @@ class OngoingRun:
             calls=self._earlier_calls or self.relays.records(),
             crashes=crashes([pod for pod in self._pods(scenario) if pod["metadata"]["name"] in members]),
             unready=self.unready(progress, faults),
+            not_serving=self.not_serving,
             endpoints=self.endpoints.record() or self._earlier_endpoints,
             restarts=self._restarts.record() or self._earlier_restarts,
             corrupted=corrupted_pods(faults),
@@ -328,6 +360,7 @@ class OngoingRun:
             self.history_complete, self._earlier_cpu = record.history_complete, record.cpu
             self._earlier_traffic, self._earlier_calls = record.traffic, record.calls
             self._earlier_endpoints, self._earlier_restarts = record.endpoints, record.restarts
+            self.not_serving = record.not_serving
             self.missed, self._shaped = record.missed, record.load_shaped
 
     def _versions(self, scenario: Scenario) -> dict[str, str]:

@@ -143,6 +143,8 @@ class Observation:
     """The index of the latest `CheckRecovery` that found all members caught up."""
     lagging: str = ""
     """Why the latest `CheckRecovery` did not."""
+    awaits_members: bool = False
+    """Whether a member of the store has yet to serve again before the settling may end."""
     starting: bool = False
     """After the faults, a container of the user's own pods runs and may yet become ready again."""
     last_requests: Mapping[str, int] = field(default_factory=dict)

@@ -382,6 +382,21 @@ class LoadWindow(msgspec.Struct, frozen=True, rename="camel"):
 LoadPhase = Literal["starting", "running", "stopped", "finishing", "finished", "failed"]
 
 
+class MemberOutcomes(msgspec.Struct, rename="camel"):
+    """How the operations at one member of a store have ended. Times are CLOCK_MONOTONIC, or 0 for never."""
+
+    served: int = 0
+    failed: int = 0
+    """The number of operations that were refused or have an unknown outcome."""
+    served_ns: int = 0
+    """When the latest served operation ended."""
+    failed_ns: int = 0
+    error: str = ""
+    """The error of the latest failed operation."""
+    is_addressed: bool = False
+    """Whether the load still sends operations to the member."""
+
+
 class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     """`GET /faultlab/status`."""
 
@@ -449,6 +464,8 @@ class LoadStatus(msgspec.Struct, frozen=True, rename="camel"):
     setup_ns: int = 0
     """How long a load on a service took until a user began a task or a request. That includes the Locust
     file's own setup, and grows while it lasts. 0 from other loads and older ones."""
+    members: dict[str, MemberOutcomes] = {}
+    """The outcomes at each member of a store, by pod name. Empty for a service, and from an older load."""
 
     @property
     def since_setup_ns(self) -> int:

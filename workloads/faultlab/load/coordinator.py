@@ -45,6 +45,7 @@ from faultlab.load.service.blocking import Stall
 from faultlab.load.service.loop_watch import SCHEDSTAT, LoopWatch
 from faultlab.load.service.user_log import UserLog, merge_reports
 from faultlab.load.stats import errors
+from faultlab.load.stats.members import merge_outcomes
 from faultlab.load.stats.ticks import AllTicks, Tick, Ticker
 from faultlab.load.steering import Steering
 from faultlab.load.worker import BaseWorker
@@ -301,6 +302,7 @@ class Coordinator(Generic[WorkerT]):
             past_start_up=sum(report.past_start_up for report in reports),
             setup_ns=setup_ended_ns - self._start_ns if self._of_service else 0,
             addresses=self._addresses,
+            members=merge_outcomes(report.members for report in reports),
             leaders=next((report.leaders for report in reports if report.leaders is not None), None),
         )
 

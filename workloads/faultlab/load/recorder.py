@@ -21,11 +21,13 @@ from faultlab.contract.load import (
     LoadConfig,
     LoadPace,
     LoadWindow,
+    MemberOutcomes,
     percentile,
 )
 from faultlab.history.events import Event, EventType, encode_event
 from faultlab.history.operations import UNEQUAL
 from faultlab.load.stats.errors import Errors
+from faultlab.load.stats.members import MemberCounter
 from faultlab.load.workloads import MODELS
 from faultlab.load.workloads.contract import Invocation
 
@@ -76,6 +78,7 @@ class Recorder:
         self.busy = 0
         """The number of failures caused by overload."""
         self.errors = Errors()
+        self._members = MemberCounter()
         self.has_written = False
         self.write_problem = ""
         """The error of the latest write, as long as no write has succeeded."""
@@ -104,6 +107,7 @@ class Recorder:
         """Records the invocation and returns its time on the clock."""
         now_ns = self._clock()
         self.open += 1
+        self._members.invoke(process, member)
         if not operation.reads_only:
             self._writes_offered.append(now_ns if intended_ns is None else intended_ns)
         if self._file:
@@ -136,6 +140,8 @@ class Recorder:
         now_ns = self._clock()
         latency_ms = (now_ns - since_ns) / 1e6
         self.open -= 1
+        is_served = outcome == "ok" or error == UNEQUAL
+        self._members.complete(process, member, now_ns, None if is_served else error or "no reason given")
         if not self.has_written and not operation.reads_only:
             self.has_written, self.write_problem = outcome == "ok", error or ""
         self.count(outcome, now_ns, latency_ms, member, error)
@@ -222,6 +228,10 @@ class Recorder:
             p50_ms=percentile(latencies, 0.50),
             p99_ms=percentile(latencies, 0.99),
         )
+
+    def report_members(self) -> dict[str, MemberOutcomes]:
+        """Returns the outcomes of the operations so far, by member."""
+        return self._members.report(self._clock())
 
     def flush(self) -> None:
         if self._file:

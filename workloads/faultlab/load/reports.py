@@ -4,7 +4,7 @@ import os
 
 import msgspec
 
-from faultlab.contract.load import LoadChange, LoadPace, LoadWindow
+from faultlab.contract.load import LoadChange, LoadPace, LoadWindow, MemberOutcomes
 from faultlab.contract.users import UsersReport
 from faultlab.load.stats.errors import ErrorTotal
 from faultlab.load.stats.ticks import Tick
@@ -44,6 +44,7 @@ class WorkerReport(msgspec.Struct):
     past_start_up: int = 0
     """See `LoadStatus.past_start_up`."""
     setup_ended_ns: int | None = None
+    members: dict[str, MemberOutcomes] = {}
     pid: int = msgspec.field(default_factory=os.getpid)
 
 
@@ -68,6 +69,7 @@ def report_of(worker: BaseWorker) -> WorkerReport:
         oldest_request_ms=worker.oldest_request_ms(),
         saw_long_fork=worker.saw_long_fork(),
         leaders=worker.leaders(),
+        members=recorder.report_members(),
         past_start_up=recorder.past_start_up,
         setup_ended_ns=worker.setup_ended_ns,
     )

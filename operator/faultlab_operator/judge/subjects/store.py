@@ -17,6 +17,7 @@ from faultlab_operator.judge.served_ratio import share_served
 from faultlab_operator.judge.steady.checks import SteadyState
 from faultlab_operator.judge.story.narrative import narrate
 from faultlab_operator.judge.subjects.contract import Description
+from faultlab_operator.judge.unrecovered import describe_excused_members, find_recovery_doubts
 from faultlab_operator.judge.validity import warm_up_shortfalls
 from faultlab_operator.judge.windows import (
     FaultWindow,
@@ -66,7 +67,7 @@ class Store:
         return reasons
 
     def doubts(self) -> list[Reason]:
-        return list(client_doubts(self._measured.run))
+        return [*find_recovery_doubts(self._record), *client_doubts(self._measured.run)]
 
     def describe(self, sections: Sequence[ReportSection]) -> Description:
         measured, record = self._measured, self._record
@@ -86,6 +87,7 @@ class Store:
                 *client_figures(measured.run),
             ),
             notes=(
+                *describe_excused_members(record),
                 *notes,
                 *_extension_notes(record),
                 *_lowered_minimum_notes(record),

@@ -1,0 +1,115 @@
+"""Measures which members of the system under load serve again after a fault. Pure.
+
+A member serves if it reports that it is ready, its containers stay up, and it serves the operations that the
+load sends it. Readiness alone is not enough: a pod without a probe is Ready whenever its process exists.
+The time before the first fault shows what is normal, such as unready standbys and followers that refuse.
+"""
+
+import re
+from collections.abc import Collection, Mapping
+from datetime import datetime
+from typing import Final
+
+from faultlab.contract.load import LoadStatus, MemberOutcomes
+from faultlab.contract.run import MemberView
+from faultlab_operator.common.controllers import Pod
+from faultlab_operator.common.pod_problems import describe_instability
+from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.scenario.world import FaultSeen
+
+MAX_FAILING_NS: Final = NS_PER_S
+"""A member whose operations have all failed for longer than this has stopped serving."""
+_ERROR_KIND: Final = re.compile(r"\S*(?: [A-Za-z]+[:,]?(?!\S)){0,3}")
+"""The first words of an error, up to any address or number, which may change with the leader."""
+
+
+class ServingMonitor:
+    """Follows one run. Call `observe` at every step from the warm-up on."""
+
+    def __init__(self) -> None:
+        self._views: Mapping[str, MemberView] = {}
+        self._outcomes: Mapping[str, MemberOutcomes] = {}
+        self._was_ready: dict[str, bool] = {}
+        self._was_reachable: dict[str, bool] = {}
+        self._normal_errors: set[str] = set()
+        self._healed_faults = 0
+        self._healed_at: datetime | None = None
+        self._healed_ns = 0
+        """The latest heal on the load's clock."""
+
+    def observe(
+        self,
+        views: Mapping[str, MemberView],
+        load: LoadStatus | None,
+        faults: Collection[FaultSeen],
+        now: datetime,
+    ) -> None:
+        """Takes in the current members, the load's status and the faults created so far."""
+        self._views = views
+        if load is not None:
+            self._outcomes = {} if load.ended else load.members
+        if not faults:
+            self._record_baseline()
+        healed_faults = sum(fault.over for fault in faults)
+        if healed_faults != self._healed_faults:
+            self._healed_faults, self._healed_at = healed_faults, now
+            self._healed_ns = 0 if load is None else load.monotonic_ns
+
+    def find_problems(self, pods: Mapping[str, Pod], now: datetime) -> dict[str, str]:
+        """Returns why each member does not serve, by name. Empty until a fault has been healed."""
+        if self._healed_at is None:
+            return {}
+        standbys = {name for name in self._views if not self._was_ready.get(name, True)}
+        promotions = sum(_is_ready(self._views[name]) for name in standbys)
+        problems = {}
+        for name, view in self._views.items():
+            if not self._was_reachable.get(name, True):
+                continue  # It was down before the faults.
+            if name in pods and (instability := describe_instability(pods[name], self._healed_at, now)):
+                problems[name] = instability
+            elif not view.reachable:
+                problems[name] = "it does not answer"
+            elif _is_ready(view):
+                if failure := self._describe_failure(name):
+                    problems[name] = failure
+            elif name in standbys:
+                continue
+            elif promotions:
+                promotions -= 1  # It has swapped roles with a standby.
+            else:
+                problems[name] = "it is not ready"
+        return problems
+
+    def _record_baseline(self) -> None:
+        for name, view in self._views.items():
+            self._was_ready[name] = self._was_ready.get(name, False) or _is_ready(view)
+            self._was_reachable[name] = self._was_reachable.get(name, False) or view.reachable
+        self._normal_errors = {
+            _classify_error(outcomes.error)
+            for outcomes in self._outcomes.values()
+            if outcomes.failed > outcomes.served
+        }
+
+    def _describe_failure(self, member: str) -> str:
+        outcomes = self._outcomes.get(member)
+        if outcomes is None or not outcomes.is_addressed or self._is_serving(outcomes):
+            return ""
+        if outcomes.failed_ns <= self._healed_ns:
+            return "it has completed no operation since the heal"
+        # A follower may refuse, but only if there is a leader that serves.
+        is_refusal = _classify_error(outcomes.error) in self._normal_errors
+        if is_refusal and any(self._is_serving(other) for other in self._outcomes.values()):
+            return ""
+        return f"its operations fail with {outcomes.error}"
+
+    def _is_serving(self, outcomes: MemberOutcomes) -> bool:
+        return outcomes.served_ns > max(self._healed_ns, outcomes.failed_ns - MAX_FAILING_NS)
+
+
+def _is_ready(view: MemberView) -> bool:
+    return view.reachable and view.status is not None and view.status.ready
+
+
+def _classify_error(error: str) -> str:
+    match = _ERROR_KIND.match(error)
+    return match[0] if match else error

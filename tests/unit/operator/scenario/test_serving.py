@@ -1,0 +1,213 @@
+"""A run waits until every member of its store serves again, and does not pass without that."""
+
+import asyncio
+from dataclasses import replace
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from faultlab.contract.load import LoadStatus, LoadWindow, MemberOutcomes
+from faultlab.contract.run import MemberView
+from faultlab.load.recorder import Recorder
+from faultlab.load.stats.members import merge_outcomes
+from faultlab.load.workloads.contract import Invocation
+from faultlab_operator.common.times import NS_PER_S, format_time
+from faultlab_operator.scenario.reconciler import ScenarioReconciler
+from faultlab_operator.scenario.serving import ServingMonitor
+
+from tests.unit.operator.idle_time import skip_idle_time
+from tests.unit.operator.judge.short_run import recounted, short_run
+from tests.unit.operator.scenario.simulated_world import EPOCH, SimulatedWorld, spec
+from tests.unit.operator.scenario.surroundings import LEADS, JudgeHere, Lab, events_of, run
+from tests.unit.operator.scenario.test_nemesis import healed
+from tests.unit.operator.scenario.test_unready import at, pod, running
+
+READ = Invocation("read", "key", None, "register")
+READY = MemberView("", True, LEADS)
+UNREADY = MemberView("", True, msgspec.structs.replace(LEADS, ready=False))
+DOWN = MemberView("", False, LEADS)
+ALL_SERVE = {"a": None, "b": None}
+A_LEADS = {"a": None, "b": "OSError: try db-0"}
+
+
+class Store:
+    """Feeds a monitor from a real recorder. The fault is healed after 10 seconds."""
+
+    def __init__(self, errors: dict[str, str | None], **views: MemberView) -> None:
+        self.now_ns = 0
+        self.recorder = Recorder(None, worker=0, start_ns=0, clock=lambda: self.now_ns)
+        self.monitor = ServingMonitor()
+        self.send(errors)
+        self.observe([], views)
+        self.observe([healed(10)], views)
+
+    def send(self, errors: dict[str, str | None], rounds: int = 100, seconds: int = 10) -> None:
+        for _ in range(rounds):
+            self.now_ns += seconds * NS_PER_S // rounds
+            for member, error in errors.items():
+                self.recorder.invoke(0, READ, member, None)
+                self.recorder.complete(
+                    0, READ, "fail" if error else "ok", since_ns=0, member=member, error=error
+                )
+
+    def observe(self, faults: list[Any], views: dict[str, MemberView]) -> None:
+        window, members = LoadWindow(0, 0, 0, 0, 0, None, None), self.recorder.report_members()
+        status = LoadStatus("", "running", 0, 0, 0, 0, 1, window, self.now_ns, "", 0, members=members)
+        self.now = EPOCH + timedelta(seconds=self.now_ns / NS_PER_S)
+        self.monitor.observe({"a": READY, "b": READY, **views}, status, faults, self.now)
+
+    def find_problems(self, pods: Any = None, **views: MemberView) -> dict[str, str]:
+        self.observe([healed(10)], views)
+        return self.monitor.find_problems(pods or {}, self.now)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        pytest.param(ALL_SERVE, ALL_SERVE, [], id="healthy"),
+        pytest.param(ALL_SERVE, A_LEADS, ["b"], id="refusal that is new"),
+        pytest.param(A_LEADS, A_LEADS, [], id="follower refuses"),
+        pytest.param(A_LEADS, {"a": "OSError: try db-1", "b": None}, [], id="failover"),
+        pytest.param(A_LEADS, {"a": "OSError: timed out", "b": None}, ["a"], id="old leader hangs"),
+        pytest.param(A_LEADS, dict.fromkeys("ab", A_LEADS["b"]), ["a", "b"], id="no leader"),
+        pytest.param({"a": None}, {"b": None}, [], id="clients follow the leader"),
+    ],
+)
+def test_ready_members_must_serve_their_operations(before, after, expected) -> None:
+    store = Store(before)
+    store.send(after)
+    assert list(store.find_problems()) == expected
+
+
+def test_a_member_that_served_briefly_has_not_recovered() -> None:
+    store = Store(ALL_SERVE)
+    store.send(ALL_SERVE, rounds=1)
+    store.send({"a": None, "b": "broken"})
+    assert store.find_problems() == {"b": "its operations fail with broken"}
+    store.send(ALL_SERVE, rounds=1)
+    assert store.find_problems() == {}
+
+
+@pytest.mark.parametrize(("rounds", "seconds", "hangs"), [(100, 10, True), (3, 10, False), (100, 1, False)])
+def test_silence_counts_until_the_load_has_left_the_member(rounds, seconds, hangs) -> None:
+    store = Store(ALL_SERVE)
+    if hangs:
+        store.recorder.invoke(1, READ, "b", None)
+    store.send({"a": None}, rounds, seconds)
+    assert store.find_problems() == {"b": "it has completed no operation since the heal"}
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        ({}, {"b": UNREADY}, {"b": "it is not ready"}),
+        ({}, {"b": DOWN}, {"b": "it does not answer"}),
+        ({"b": UNREADY}, {"b": UNREADY}, {}),
+        ({"b": UNREADY}, {"a": UNREADY}, {}),
+        ({"b": UNREADY}, {"a": DOWN}, {"a": "it does not answer"}),
+        ({"b": UNREADY}, {"b": DOWN}, {"b": "it does not answer"}),
+        ({"b": DOWN}, {"b": DOWN}, {}),
+        ({"removed": READY}, {}, {}),
+    ],
+)
+def test_members_without_operations_are_judged_by_their_status(before, after, expected) -> None:
+    assert Store({}, **before).find_problems(**after) == expected
+
+
+@pytest.mark.parametrize(
+    ("code", "lifetime_s", "restarted_s", "recovered"),
+    [
+        pytest.param(137, (0, 5), 39, True, id="killed by the fault"),
+        pytest.param(137, (0, 5), None, False, id="back-off"),
+        pytest.param(1, (0, 5), 39, False, id="just restarted after a crash"),
+        pytest.param(1, (0, 5), 30, True, id="stays up"),
+        pytest.param(137, (11, 25), 30, False, id="younger than its last instance"),
+    ],
+)
+def test_a_ready_container_must_stay_up(code, lifetime_s, restarted_s, recovered) -> None:
+    started, finished = (format_time(at(second)) for second in lifetime_s)
+    status = {"lastState": {"terminated": {"exitCode": code, "startedAt": started, "finishedAt": finished}}}
+    store = Store(ALL_SERVE)
+    store.send(ALL_SERVE, seconds=30)
+    problems = store.find_problems({"b": pod(status | (running(restarted_s) if restarted_s else {}))})
+    assert list(problems) == ([] if recovered else ["b"])
+
+
+def test_outcomes_of_workers_are_merged() -> None:
+    reports = [{"a": MemberOutcomes(1, 2, 5, 9, "new", True)}, {"a": MemberOutcomes(3, 4, 7, 8, "old")}]
+    assert merge_outcomes(reports) == {"a": MemberOutcomes(4, 6, 7, 9, "new", True)}
+
+
+@pytest.mark.parametrize(("serves_after_s", "settles_s"), [(0, 3), (200, 200), (999, 363)])
+def test_settling_lasts_until_all_members_serve(serves_after_s, settles_s) -> None:
+    def bend(world: SimulatedWorld) -> None:
+        since = world.progress.started_at("Settle") or world.now
+        world.seen = replace(world.seen, awaits_members=(world.now - since).total_seconds() < serves_after_s)
+
+    progress = SimulatedWorld(spec(timeout="1h"), bend=bend).run().progress
+    settled = progress.started_at("FinalRead") - progress.started_at("Settle")
+    assert settled.total_seconds() == pytest.approx(settles_s, abs=1)
+
+
+@pytest.mark.parametrize(
+    ("expect", "corrupted", "is_required"),
+    [
+        ({"check": "linearizable"}, (), True),
+        ({"check": "linearizable"}, ("demo-1",), False),
+        ({"anomaly": "staleReads"}, (), False),
+    ],
+)
+def test_the_member_is_named_and_excused_only_if_damage_was_intended(
+    expect, corrupted, is_required, tmp_path
+) -> None:
+    sample = short_run()
+    sample.change(not_serving={"demo-1": "error 5"}, corrupted=corrupted)
+    sample.change(spec={**sample.record.spec, "expect": [expect]})
+    verdict = recounted(sample, tmp_path)
+    assert (verdict.verdict == "Inconclusive") == is_required
+    assert any("demo-1 (error 5)" in text for text in (verdict.reasons if is_required else verdict.notes))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "faults",
+    [{}, {"timeline": [], "nemesis": {"faults": ["partition"], "interval": "1s", "duration": "4s"}}],
+    ids=["timeline", "nemesis"],
+)
+async def test_a_run_stops_at_a_member_that_is_ready_and_serves_nothing(
+    faults: dict[str, Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    skip_idle_time(asyncio.get_running_loop(), monkeypatch)
+    lab = Lab(tmp_path)
+    lab.hub.views = {f"demo-{index}": READY for index in range(3)}
+    get_status = lab.hub.status
+
+    def add_outcomes(namespace: str, name: str) -> LoadStatus | None:
+        status = get_status(namespace, name)
+        return status and msgspec.structs.replace(
+            status, members={"demo-1": MemberOutcomes(is_addressed=True)}
+        )
+
+    async def refresh(_system: Any) -> dict[str, MemberView]:
+        return lab.hub.views
+
+    monkeypatch.setattr("faultlab_operator.scenario.run.JudgeProcess", JudgeHere)
+    monkeypatch.setattr("faultlab_operator.scenario.phases.RECOVERY_TIMEOUT_S", 0.5)
+    monkeypatch.setattr(lab.hub, "status", add_outcomes)
+    monkeypatch.setattr(lab.hub, "refresh", refresh, raising=False)
+    store = {"kind": "RaftCluster", "metadata": {"name": "demo"}, "spec": {"replicas": 3}}
+    key = await lab.scenario(systems=[store], **faults)
+    reconciler = ScenarioReconciler(lab.services, lab.store)
+    await run(lab, key, reconciler, until="FinalRead")
+    await reconciler.reconcile(key)
+    await reconciler.close()  # The finding must survive a restart of the operator.
+    status = await run(lab, key, reconciler)
+    await reconciler.close()
+
+    member = "demo-1 (it has completed no operation since the heal)"
+    assert len(status["faults"]) == 1
+    assert sum(f"{member} did not serve again" in reason for reason in status["reasons"]) == 1
+    assert sum(event.message == f"waiting for {member} to serve again" for event in events_of(lab)) == 1
