@@ -73,6 +73,8 @@ class CpuReading(msgspec.Struct, frozen=True, array_like=True):
     """Not a total: the median pod's mean wait for a CPU since the reading before. 0 if not measured."""
     queued_share: float | None = None
     """Not a total: the pods' summed waits for a CPU, as a share of that time. None if not measured."""
+    cpu_bound_pods: tuple[str, ...] | None = None
+    """The pods that wanted a CPU for nearly all of that time, and often waited. None if not measured."""
 
 
 class MachineCpu(msgspec.Struct, frozen=True):

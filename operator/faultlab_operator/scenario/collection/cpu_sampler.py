@@ -6,7 +6,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from statistics import median
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from faultlab_chaos.contract.cpu import CpuCounters, ReadCpu, RunQueue
 from faultlab_chaos.contract.wire import PodRef
@@ -23,6 +23,19 @@ TIMEOUT_MS: Final = 3000
 """A machine that is too busy to answer at once is the one to measure."""
 MOST_READINGS: Final = 3600
 """For each machine. Beyond that every other one is dropped."""
+MIN_CPU_DEMAND: Final = 0.8
+"""A pod is CPU-bound if it runs or waits for a CPU for this share of the time, as most do while starting."""
+MAX_CPU_BOUND_PODS: Final = 16
+"""For each reading. Those that waited longest are kept."""
+
+
+class _PodUsage(NamedTuple):
+    """The growth of a pod's counters between two readings."""
+
+    name: str
+    ran_s: float
+    waited_s: float
+    timeslices: int
 
 
 class MachineMeter:
@@ -52,10 +65,12 @@ class MachineMeter:
         waiting_s = min(waiting_s + stolen_s / now.cores, length_s)
         outside_s = max(now.busy_s - before.busy_s - own_s, 0.0) + stolen_s
         nodes = by_node.keys() & earlier.keys()
-        queues = [queue for node in nodes for queue in _diff_run_queues(earlier[node], by_node[node])]
-        queued_s = stolen_s + sum(queue.waited_s for queue in queues if queue)
+        pods = [pod for node in nodes for pod in _diff_pods(earlier[node], by_node[node])]
+        # A thread that ends takes its counters along, and then its pod's wait is unknown.
+        measured = [pod for pod in pods if pod.timeslices > 0 and pod.waited_s >= 0]
+        queued_s = stolen_s + sum(pod.waited_s for pod in measured)
         # Other programs delay all pods. The median ignores the few that a fault starves on purpose.
-        delays_ms = [1000 * queue.waited_s / queue.timeslices for queue in queues if queue]
+        delays_ms = [1000 * pod.waited_s / pod.timeslices for pod in measured]
         self._keep(
             CpuReading(
                 time_ns,
@@ -63,7 +78,8 @@ class MachineMeter:
                 round(self._latest.own_s + own_s, 3),
                 round(self._latest.outside_s + outside_s, 3),
                 round(median(delays_ms or [0.0]), 3),
-                round(queued_s / length_s, 3) if queues and all(queues) and length_s > 0 else None,
+                round(queued_s / length_s, 3) if pods and measured == pods and length_s > 0 else None,
+                _find_cpu_bound(measured, length_s) if pods else None,
             )
         )
 
@@ -90,15 +106,22 @@ def _own_s(before: CpuCounters, now: CpuCounters) -> float:
     return sum(max(each, 0.0) for each in used)
 
 
-def _diff_run_queues(before: CpuCounters, now: CpuCounters) -> Iterator[RunQueue | None]:
-    """Yields the growth of each running pod's counters, or None where ended threads took theirs along."""
+def _diff_pods(before: CpuCounters, now: CpuCounters) -> Iterator[_PodUsage]:
+    """Yields the usage of each pod that ran between two readings of one node."""
     for pod, queue in now.run_queues.items():
         earlier = before.run_queues.get(pod, RunQueue(0.0, 0))
-        growth = RunQueue(queue.waited_s - earlier.waited_s, queue.timeslices - earlier.timeslices)
-        if growth.waited_s < 0 or growth.timeslices < 0:
-            yield None
-        elif growth.timeslices:
-            yield growth
+        if timeslices := queue.timeslices - earlier.timeslices:
+            ran_s = now.pods_s.get(pod, 0.0) - before.pods_s.get(pod, 0.0)
+            yield _PodUsage(pod, ran_s, queue.waited_s - earlier.waited_s, timeslices)
+
+
+def _find_cpu_bound(pods: Iterable[_PodUsage], length_s: float) -> tuple[str, ...]:
+    """Returns the names of the pods that always had work to do, and often waited for a CPU."""
+    return tuple(
+        pod.name
+        for pod in sorted(pods, key=lambda pod: -pod.waited_s)[:MAX_CPU_BOUND_PODS]
+        if pod.ran_s + pod.waited_s >= MIN_CPU_DEMAND * length_s and pod.waited_s >= pod.ran_s / 3
+    )
 
 
 class CpuSampler:

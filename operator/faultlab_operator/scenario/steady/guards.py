@@ -5,10 +5,12 @@ from typing import Final
 from faultlab.contract.load import LoadStatus
 from faultlab_operator.common.formatting import milliseconds
 from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge.declared import NUMBERS
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import (
     FEWEST,
     HOLD_S,
+    OF_PODS,
     STEADY,
     check_of,
     claims_recovery,
@@ -89,7 +91,7 @@ def dead_start(spec: ScenarioSpec, status: LoadStatus, *, may_extend: bool) -> s
 def depends_on_cpu(spec: ScenarioSpec) -> bool:
     """Whether the verdict may rest on a time or a throughput, which a busy machine spoils."""
     checks = {check_of(expectation.entry()) for expectation in spec.expectations}
-    return not checks.isdisjoint((*STEADY, *MEASURES))
+    return not checks.isdisjoint((*STEADY, *MEASURES, *OF_PODS, *NUMBERS, "followerLag", "leaderUnchanged"))
 
 
 def awaits_readiness(spec: ScenarioSpec, seen: Observation) -> bool:
