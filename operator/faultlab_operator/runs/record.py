@@ -24,6 +24,7 @@ from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.merge_patch import merged
 from faultlab_operator.runs.pod_records import EndpointsRecord, RestartsRecord
+from faultlab_operator.runs.resource_usage import USAGE_FILE
 from faultlab_operator.runs.scenario_spec import RecordedSpec, read_spec
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.contract import DEFAULT_PROFILE, LoadProfile
@@ -47,6 +48,7 @@ ARTIFACTS = (
     EVENTS_FILE,
     HISTORY_FILE,
     RUN_FILE,
+    USAGE_FILE,
     *LOCUST_FILES,
     LOG_FILE,
 )

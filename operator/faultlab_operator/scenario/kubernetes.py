@@ -103,6 +103,7 @@ class KubernetesWorld:
         if scenario.status.phase == "WarmUp":
             run.note_standbys()
         unready = run.unready(progress_of(scenario.status), (each.record for each in faults.values()))
+        run.usage.observe(progress_of(scenario.status), faults.values())
         self.seen = Observation(
             systems=await self._see_systems(),
             refusals=run.refusals,
@@ -118,6 +119,7 @@ class KubernetesWorld:
             last_requests=run.last_periods.count(
                 scenario.spec, progress_of(scenario.status), load.status, self._services.clock.now()
             ),
+            draining=run.usage.needs_more_time(),
             holds_load=run.traffic.needs_head_start,
             awaits_relays=run.relays.holds_load,
             awaits_chatter=scenario.status.phase == "Check"

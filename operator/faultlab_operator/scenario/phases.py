@@ -510,6 +510,7 @@ def _settle(context: _Context) -> Step:
     if left <= 0:
         waits = awaits_readiness(context.spec, context.seen)
         waits = waits or (context.seen.awaits_members and -left < RECOVERY_TIMEOUT_S)
+        waits = waits or (context.seen.draining and not _load_is_over(context.seen))
         waits = waits or awaits_last_answers(context.spec, context.seen.load.status, -left)
         waits = waits or (
             not _load_is_over(context.seen) and lacks_last_requests(context.spec, context.seen, -left)

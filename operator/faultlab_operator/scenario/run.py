@@ -37,6 +37,7 @@ from faultlab_operator.runs.record import (
     write_record,
 )
 from faultlab_operator.runs.recorder import Recorder
+from faultlab_operator.runs.scenario_spec import read_spec
 from faultlab_operator.scenario.collection.cpu_sampler import CpuSampler
 from faultlab_operator.scenario.collection.endpoints import EndpointsSampler
 from faultlab_operator.scenario.collection.event_collector import EventCollector
@@ -46,6 +47,7 @@ from faultlab_operator.scenario.collection.restarts import RestartLog
 from faultlab_operator.scenario.collection.run_relays import RunRelays
 from faultlab_operator.scenario.collection.run_traffic import RunTraffic
 from faultlab_operator.scenario.collection.transfer import Transfer
+from faultlab_operator.scenario.collection.usage_sampler import UsageSampler
 from faultlab_operator.scenario.judge_process import JudgeProcess
 from faultlab_operator.scenario.manifests import load_name, loaded_system, systems_of
 from faultlab_operator.scenario.nemesis.abilities import describe_left_out, impossible_faults
@@ -115,6 +117,8 @@ class OngoingRun:
         self.transfer = Transfer()
         self._agents = agents
         self._spec = scenario.spec.wire()
+        usage_agents = agents if scenario.spec.keeps_resource_usage else None
+        self.usage = UsageSampler(usage_agents, read_spec(self._spec), directory, self._list_workload_pods)
         self.secrets = secrets
         """See `find_secrets`."""
         self._secret_settings: tuple[str, ...] | None = None
@@ -238,6 +242,13 @@ class OngoingRun:
         pods = self._existing_pods()
         self._standbys = {pod["metadata"]["name"] for pod in pods} - ready_pods(pods)
 
+    def _list_workload_pods(self) -> Iterator[tuple[str, Object]]:
+        """Yields the pods of the run's systems, each after the name of its workload or else of its system."""
+        for key, manifest in self.listening.found.items():
+            for name in SYSTEMS[key.kind].topology.members(manifest):
+                if pod := self._services.cache.get("Pod", key.namespace, name):
+                    yield self.listening.workloads.get(name, key.name), pod
+
     def _existing_pods(self) -> list[Object]:
         return self._member_pods(EXTERNAL_SYSTEM_KIND)
 
@@ -328,12 +339,17 @@ class OngoingRun:
             history_bytes=history_bytes(self.directory),
             event_count=self.recorder.written,
         )
+        self.usage.save()
         write_record(self.directory, without_secrets(record, self.secrets))
 
     async def close(self, *, is_over: bool = True) -> None:
         """A run that is not over goes on with the next operator."""
         await self.relays.close(remove=is_over)
         self.cpu.close()
+        self.usage.close()
+        if not is_over:
+            with contextlib.suppress(OSError):
+                self.usage.save()
         self.traffic.close()
         self.endpoints.close()
         await self.transfer.close()

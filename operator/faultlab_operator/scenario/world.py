@@ -149,6 +149,8 @@ class Observation:
     """After the faults, a container of the user's own pods runs and may yet become ready again."""
     last_requests: Mapping[str, int] = field(default_factory=dict)
     """How many requests have completed in the periods `after` and `settle`, where the world counts them."""
+    draining: bool = False
+    """`noLeaks` waits for a container's resource usage to return to its level."""
     holds_load: bool = False
     """The pods' traffic is still being measured without the load."""
     awaits_relays: bool = False
