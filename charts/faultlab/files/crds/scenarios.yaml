@@ -1558,6 +1558,7 @@ spec:
                       - readyEndpoints
                       - restarts
                       - amplification
+                      - noLeaks
                       - audit
                       - electionSafety
                       - logMatching
@@ -1644,6 +1645,7 @@ spec:
                       - availabilityTooLow
                       - notRecovered
                       - amplificationTooHigh
+                      - resourceLeak
                       - auditFailed
                       - electionSafety
                       - logMatching
@@ -1662,7 +1664,7 @@ spec:
                       minLength: 1
                       type: string
                       description: The part of the system to check, such as one backend of a comparison;
-                        all by default.
+                        all by default. For noLeaks, the name of a workload, pod or container.
                     atMost:
                       maxLength: 16
                       type: string
@@ -1697,6 +1699,40 @@ spec:
                       description: Bounds one endpoint of a service, as the verdict lists it (GET /cart),
                         or by Locust's name alone (/cart) for all methods. By default all requests count
                         together.
+                    tolerance:
+                      description: 'For noLeaks: how far each container may stay above its level before
+                        the faults.'
+                      properties:
+                        memory:
+                          maxLength: 8
+                          type: string
+                          x-kubernetes-validations:
+                          - message: write a size such as 256Mi or 1Gi
+                            rule: self.matches('^[1-9][0-9]{0,5}[MG]i?$')
+                          description: A size such as 64Mi. By default 25% of that level, and at least
+                            32Mi.
+                        fileDescriptors:
+                          maximum: 1000000
+                          minimum: 0
+                          type: integer
+                          description: By default 10, plus 2 for each user of the load.
+                          format: int64
+                        threads:
+                          maximum: 1000000
+                          minimum: 0
+                          type: integer
+                          description: By default 10, plus 1 for each user of the load.
+                          format: int64
+                      type: object
+                    drainTimeout:
+                      maxLength: 16
+                      type: string
+                      x-kubernetes-validations:
+                      - message: write a duration that is not negative, such as 250ms, 10s, 1.5s or 1m30s
+                        rule: self.matches('^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$')
+                      description: 'For noLeaks: the load goes on for up to this long after the last heal
+                        while a container is above its tolerance. By default 30s. It counts towards the
+                        scenario''s `timeout`.'
                     preventedBy:
                       maxLength: 256
                       minLength: 1
@@ -1802,6 +1838,9 @@ spec:
                       ''latencyMs'', ''throughput'', ''availability'', ''recovered''] : has(self.anomaly)
                       && self.anomaly in [''errorRateTooHigh'', ''p99TooHigh'', ''throughputTooLow'',
                       ''availabilityTooLow'', ''notRecovered''])'
+                  - message: 'tolerance and drainTimeout belong to check: noLeaks: leave them out here'
+                    rule: '!(has(self.tolerance) || has(self.drainTimeout)) || (has(self.check) && self.check
+                      == ''noLeaks'') || (has(self.anomaly) && self.anomaly == ''resourceLeak'')'
                 maxItems: 16
                 minItems: 1
                 type: array
@@ -1911,6 +1950,7 @@ spec:
                         - availabilityTooLow
                         - notRecovered
                         - amplificationTooHigh
+                        - resourceLeak
                         - auditFailed
                         - electionSafety
                         - logMatching
@@ -1994,6 +2034,7 @@ spec:
                         - availabilityTooLow
                         - notRecovered
                         - amplificationTooHigh
+                        - resourceLeak
                         - auditFailed
                         - electionSafety
                         - logMatching
@@ -2087,6 +2128,7 @@ spec:
                         - readyEndpoints
                         - restarts
                         - amplification
+                        - noLeaks
                         - audit
                         - electionSafety
                         - logMatching
@@ -2241,6 +2283,7 @@ spec:
                       - availabilityTooLow
                       - notRecovered
                       - amplificationTooHigh
+                      - resourceLeak
                       - auditFailed
                       - electionSafety
                       - logMatching
@@ -2323,6 +2366,7 @@ spec:
                       - availabilityTooLow
                       - notRecovered
                       - amplificationTooHigh
+                      - resourceLeak
                       - auditFailed
                       - electionSafety
                       - logMatching
@@ -2435,6 +2479,26 @@ spec:
                 - message: 'every run would be aborted at once: write at least p99: 1ms'
                   rule: '!has(self.p99) || !self.p99.matches(''^([0-9]{1,7}(\\.[0-9]{1,3})?(ms|s|m|h))+$'')
                     || duration(self.p99) >= duration(''1ms'')'
+              diagnostics:
+                description: 'What a run keeps to explain a failure. On a cluster, pods that the scenario
+                  did not create also need
+
+                  the label `faultlab.dev/diagnostics=enabled` on their namespace.'
+                properties:
+                  logs:
+                    default: true
+                    description: Keep the logs of the systems' containers.
+                    type: boolean
+                  responseBodies:
+                    default: true
+                    description: Keep the beginning of one response body for each kind of failed request.
+                    type: boolean
+                  resourceUsage:
+                    default: true
+                    description: Record the memory, file descriptors and threads of the systems' containers.
+                      The check noLeaks needs them. They need no label on the namespace.
+                    type: boolean
+                type: object
               cleanup:
                 default: always
                 description: When to remove systems and load after the verdict.
