@@ -6,6 +6,7 @@ from faultlab.contract.load import LoadStatus
 from faultlab_operator.common.formatting import milliseconds
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.declared import NUMBERS
+from faultlab_operator.judge.leaks.declaration import is_leak_check
 from faultlab_operator.judge.measures import MEASURES
 from faultlab_operator.judge.steady.catalog import (
     FEWEST,
@@ -90,6 +91,8 @@ def dead_start(spec: ScenarioSpec, status: LoadStatus, *, may_extend: bool) -> s
 
 def depends_on_cpu(spec: ScenarioSpec) -> bool:
     """Whether the verdict may rest on a time or a throughput, which a busy machine spoils."""
+    if any(is_leak_check(expectation.entry()) for expectation in spec.expectations):
+        return True
     checks = {check_of(expectation.entry()) for expectation in spec.expectations}
     return not checks.isdisjoint((*STEADY, *MEASURES, *OF_PODS, *NUMBERS, "followerLag", "leaderUnchanged"))
 
