@@ -50,6 +50,9 @@ def _handler(kind: str, api_version: str, cache: Cache, only_in: tuple[str, ...]
             cache.drop(obj)
         else:
             cache.put(obj)
+        if kind == "Pod":
+            for watcher in cache.pod_watchers:
+                watcher(obj, event["type"] == "DELETED")
 
     return seen
 

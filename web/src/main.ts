@@ -1,6 +1,7 @@
 /** The lab's page: it follows the stream, or with `?run=UID` plays a past run, in one and the same view. `?learn` is the course. */
 
 import "./style.css";
+import "../../operator/faultlab_operator/http/assets/tickets.js";
 import { compare } from "./views/compare.ts";
 import { TICK_MS } from "./model/contract.ts";
 import type { Change } from "./model/contract.ts";

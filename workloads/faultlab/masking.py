@@ -15,6 +15,7 @@ import json
 import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
+from itertools import islice
 from typing import Final, Literal, Self
 from urllib.parse import quote, quote_plus, unquote
 
@@ -178,6 +179,8 @@ _NAMED_VALUES: Final[dict[Syntax, tuple[tuple[str, str], ...]]] = {
 """Pairs of patterns: a name with what follows it, and its value."""
 _SCHEME: Final = re.compile(r"(?:(?:Bearer|Basic|Token) )?")
 _PRIVATE_KEY: Final = re.compile(r"PRIVATE KEY-----(?>(?:\s|\\n)*)([^-]{16,}+)")
+MAX_SECRET_PARTS: Final = 4096
+"""Of one value from a Secret."""
 _STEMS: Final = ("auth", "bearer", "cookie", "cred", "jwt", "key", "pass", "pat", "pw", "secret", "token")
 """Every secret's name has one. Most texts have none, and need no closer look."""
 
@@ -219,6 +222,29 @@ def mask_text(text: str, syntax: Syntax = "text") -> str:
     """The text without credentials in URLs, and without the values of `NAME=value` and `--name value` where
     the name is a secret's."""
     return Masker().mask(text, syntax)
+
+
+def split_secret(value: str) -> list[str]:
+    """Returns the value of a Secret's key, and the parts of it that a program may use by themselves."""
+    return [value, *islice(_parts_of(value), MAX_SECRET_PARTS)]
+
+
+def _parts_of(value: str) -> Iterator[str]:
+    """Yields what code may take out of a value: the strings of JSON, or the fields of `ann:a,bob:b`."""
+    try:
+        nodes = [json.loads(value)]
+    except (ValueError, RecursionError):
+        nodes = [value]
+    while nodes:
+        node = nodes.pop()
+        if isinstance(node, dict | list):
+            nodes += node.values() if isinstance(node, dict) else node
+        elif isinstance(node, str):
+            yield node
+            for item in re.split(r"[,;|\n]", node):
+                # The host and path of a URL are no secrets, and its login is found by its place.
+                fields = [] if "://" in item else [item.partition(":")[2], *item.split(":")]
+                yield from (field.strip().strip("\"'") for field in fields)
 
 
 class Numbering:

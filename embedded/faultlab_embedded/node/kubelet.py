@@ -190,13 +190,16 @@ class Kubelet:
         record = self._registry.record("pods", namespace, name)
         directory = self._context.log_directory(namespace, name, record.uid) / container
         runs = sorted(int(file.stem) for file in directory.glob("*.log"))
+        worker = self._workers.get(record.uid)
+        runner = worker.runner(container) if worker else None
+        if runner:
+            # A run has its file before the status counts it, and clients go by the status.
+            runs = [run for run in runs if run <= runner.state.restarts]
         if len(runs) < (2 if previous else 1):
             what = f'previous terminated container "{container}"' if previous else f'container "{container}"'
             raise BadRequest(f'{what} in pod "{name}" is waiting to start: {_waits_for(record, container)}')
         path = directory / f"{runs[-2 if previous else -1]}.log"
-        worker = self._workers.get(record.uid)
-        runner = worker.runner(container) if worker else None
-        log_now = runner.log if runner and not previous else None
+        log_now = runner.log if runner and runner.log and runner.log.path == path else None
         lines = logs.read(
             path, log_now, follow=follow, tail_lines=tail_lines, timestamps=timestamps, since=since
         )

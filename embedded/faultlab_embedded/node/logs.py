@@ -8,15 +8,20 @@ between 10 and 20 MiB of its latest output.
 from __future__ import annotations
 
 import asyncio
+import mmap
 import os
 from collections import deque
 from collections.abc import AsyncIterator, Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import BinaryIO
 
 MAX_FILE_BYTES = 10 * 1024 * 1024
 MAX_LINE_BYTES = 16 * 1024
+READ_BYTES = 64 * 1024
+BATCH_INTERVAL_S = 0.25
+"""A busy log is sent this often, since sending each line by itself would cost more than writing it."""
 LAST_LINES = 80
 LAST_BYTES = 2048
 """kubelet's bounds of a termination message that is taken from the log."""
@@ -33,6 +38,7 @@ class ContainerLog:
         self._partial: dict[str, bytearray] = {}
         self._open_streams = {"stdout", "stderr"}
         self._grown = asyncio.Event()
+        self._file_ended = asyncio.Event()
         self.closed = False
 
     def feed(self, stream: str, data: bytes) -> None:
@@ -62,12 +68,23 @@ class ContainerLog:
         """Marks the end of the log. Idempotent."""
         if not self.closed:
             self.closed = True
-            self._file.close()
+            self._end_file()
             self._wake()
 
     async def wait_for_more(self) -> None:
         """Returns once something was written, or the log closed, after the call."""
         await self._grown.wait()
+
+    async def wait_for_batch(self) -> None:
+        """Waits for BATCH_INTERVAL_S, or until the log is rotated or closed."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(BATCH_INTERVAL_S):
+                await self._file_ended.wait()
+
+    def _end_file(self) -> None:
+        self._file.close()
+        self._file_ended.set()
+        self._file_ended = asyncio.Event()
 
     def _wake(self) -> None:
         self._grown.set()
@@ -77,7 +94,7 @@ class ContainerLog:
         if not data or self.closed:
             return
         if self._size + len(data) > MAX_FILE_BYTES:
-            self._file.close()
+            self._end_file()
             os.replace(self.path, _old(self.path))
             self._file = self.path.open("ab", buffering=0)
             self._size = 0
@@ -143,55 +160,83 @@ async def read(
 ) -> AsyncIterator[bytes]:
     """Yields the log so far, limited by `since` and `tail_lines` if given; with `follow` and an open `log`
     also what comes."""
-    follower = _Follower(path) if follow and log is not None and not log.closed else None
-    stored: Iterator[bytes] = _stored_lines(path)
-    if since is not None:
-        oldest = _stamp(since)
-        stored = (line for line in stored if line >= oldest)
-    if tail_lines is not None:
-        stored = iter(deque(stored, maxlen=tail_lines))
-    piece = bytearray()
-    for line in stored:
-        piece += render(line, timestamps)
-        if len(piece) >= MAX_LINE_BYTES:
-            yield bytes(piece)
-            piece.clear()
-    if piece:
-        yield bytes(piece)
-    if follower is None or log is None:
-        return
-    with follower:
+    with closing(_Reader(path, timestamps, since)) as reader:
+        if tail_lines is not None:
+            reader.seek_to_tail(tail_lines)
+        is_batching = False
         while True:
-            more = follower.read(timestamps)
-            if more:
-                yield more
-            elif log.closed:
+            if (piece := reader.read()) is not None:
+                is_batching = True
+                if piece:
+                    yield piece
+                else:
+                    await asyncio.sleep(0)
+                if not follow and reader.has_read_backlog:
+                    return
+            elif not follow or log is None or log.closed:
                 return
+            elif is_batching:
+                is_batching = False
+                await log.wait_for_batch()
             else:
                 await log.wait_for_more()
 
 
-class _Follower:
-    """Reads on from where the file ended when it was made, across rotations."""
+class _Reader:
+    """Reads a log in bounded pieces, across rotations, and also after its files were deleted."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, timestamps: bool, since: datetime | None) -> None:
         self._path = path
-        self._file = path.open("rb")
-        self._file.seek(0, os.SEEK_END)
+        self._timestamps = timestamps
+        self._oldest = _stamp(since) if since else b""
+        self._starts_line = True
+        self._files: list[BinaryIO] = []
+        for file in (_old(path), path):
+            with suppress(FileNotFoundError):
+                self._files.append(file.open("rb"))
+        self._backlog_bytes = sum(os.fstat(file.fileno()).st_size for file in self._files)
 
-    def __enter__(self) -> _Follower:
-        return self
+    @property
+    def has_read_backlog(self) -> bool:
+        """Whether everything has been read that the log had when it was opened."""
+        return self._backlog_bytes <= 0
 
-    def __exit__(self, *_: object) -> None:
-        self._file.close()
+    def close(self) -> None:
+        for file in self._files:
+            file.close()
 
-    def read(self, timestamps: bool) -> bytes:
-        data = self._file.read()
-        if not data and self._rotated():
-            self._file.close()
-            self._file = self._path.open("rb")
-            data = self._file.read()
-        return b"".join(render(line, timestamps) for line in data.split(b"\n") if line)
+    def seek_to_tail(self, lines: int) -> None:
+        for file in reversed(self._files):
+            position = file.seek(0, os.SEEK_END)
+            if position:
+                with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+                    while lines and position:
+                        position = content.rfind(b"\n", 0, position - 1) + 1
+                        lines -= 1
+            self._backlog_bytes -= file.seek(position)
 
-    def _rotated(self) -> bool:
-        return os.fstat(self._file.fileno()).st_ino != self._path.stat().st_ino
+    def read(self) -> bytes | None:
+        """Returns the next lines as `kubectl logs` shows them, or None at the present end of the log."""
+        while self._files:
+            if lines := self._files[0].readlines(READ_BYTES):
+                self._backlog_bytes -= sum(map(len, lines))
+                return self._render(lines)
+            if len(self._files) == 1 and not self._open_successor():
+                break
+            self._files.pop(0).close()
+        return None
+
+    def _render(self, lines: list[bytes]) -> bytes:
+        pieces = []
+        for line in lines:
+            if line >= self._oldest:
+                # As with a kubelet, only the first piece of an overlong line has a timestamp.
+                pieces.append(render(line.rstrip(b"\n"), self._timestamps and self._starts_line))
+                self._starts_line = pieces[-1].endswith(b"\n")
+        return b"".join(pieces)
+
+    def _open_successor(self) -> bool:
+        with suppress(FileNotFoundError):
+            if os.fstat(self._files[0].fileno()).st_ino != self._path.stat().st_ino:
+                self._files.append(self._path.open("rb"))
+        return len(self._files) > 1

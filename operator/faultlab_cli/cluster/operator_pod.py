@@ -4,6 +4,7 @@ Its pod is found by label and must be Running, Ready and not terminating. It may
 rollout, an eviction, a kill): after every failure it is looked up again.
 """
 
+import base64
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -13,6 +14,7 @@ from typing import TypeVar
 
 import httpx
 
+from faultlab.contract.observatory import TOKEN_HEADER, page_token
 from faultlab_cli.cluster.kube import ApiError, Document, Kube, Unreachable
 from faultlab_cli.cluster.operator_route import PORT as PORT
 from faultlab_cli.cluster.operator_route import PROGRAM as PROGRAM
@@ -23,6 +25,7 @@ from faultlab_cli.options import DEFAULT_LAB_NAMESPACE
 
 T = TypeVar("T")
 NAME = "faultlab-operator"
+KEY_SECRET = "faultlab-agent"
 SELECTOR = f"app.kubernetes.io/name={NAME}"
 REQUEST_TIMEOUT_S = 5.0
 PAUSE_S = 0.25
@@ -159,18 +162,27 @@ class OperatorPod:
                 notify(f"Waiting: {reported}")
             time.sleep(PAUSE_S if waited_s > ANNOUNCE_WAIT_AFTER_S else FIRST_PAUSES_S)
 
-    def fetch(self, path: str, target: Path) -> None:
+    def read_token(self) -> str | None:
+        """Returns the page's token, or None if the user may not read the Secret that it derives from."""
+        try:
+            secret = self._kube.get(f"/api/v1/namespaces/{self.lab_namespace}/secrets/{KEY_SECRET}")
+            return page_token(base64.b64decode(secret["data"]["key"]).decode("ascii").strip())
+        except (CliError, KeyError, ValueError):
+            return None
+
+    def fetch(self, path: str, target: Path, token: str | None = None) -> None:
         """Downloads a file; the target is there whole or not at all.
 
         A connection that breaks off is taken up again where it ended. Raises CliError once
         FETCH_SILENCE_S have brought nothing.
         """
         part = _Part(target)
+        headers = {TOKEN_HEADER: token} if token else {}
         last_contact = time.monotonic()
         while True:
             before = part.size()
             try:
-                with self.stream(path, headers=part.headers(), timeout=FETCH_TIMEOUT) as response:
+                with self.stream(path, headers=headers | part.headers(), timeout=FETCH_TIMEOUT) as response:
                     part.take(response)
                 part.file.rename(target)
                 return

@@ -1,12 +1,15 @@
 """Downloads a run's files and reads its verdict."""
 
 from collections.abc import Iterable
+from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
 import msgspec
 
 from faultlab.contract.run import VerdictDocument
+from faultlab.contract.run_files import PUBLIC_REPORT_FILE, TOKEN_ONLY_FILES
+from faultlab_cli.cluster.kube import ApiError
 from faultlab_cli.cluster.operator_pod import OperatorPod
 from faultlab_cli.errors import CliError
 
@@ -22,11 +25,21 @@ def default_folder(name: str, when: datetime) -> Path:
 
 
 def fetch(operator: OperatorPod, base: str, names: Iterable[str], folder: Path) -> None:
-    """Downloads the files under the operator's path `base` into the folder, which is made."""
+    """Downloads the files under the operator's path `base` into the folder, which is made.
+
+    A user who may read the page's token also gets logs and response bodies, and the report that quotes them.
+    """
+    token = operator.read_token()
     try:
         folder.mkdir(parents=True, exist_ok=True)
+        # Those of an earlier run in the same folder would be taken for this run's.
+        for name in (*TOKEN_ONLY_FILES, PUBLIC_REPORT_FILE):
+            (folder / name).unlink(missing_ok=True)
         for name in names:
-            operator.fetch(f"{base}/artifacts/{name}", folder / name)
+            operator.fetch(f"{base}/artifacts/{name}", folder / name, token)
+        for name in TOKEN_ONLY_FILES if token else ():
+            with suppress(ApiError):  # The run has no such file, or the key has just been rotated.
+                operator.fetch(f"{base}/artifacts/{name}", folder / name, token)
     except OSError as error:
         raise CliError(f"{folder}: {error.strerror or error}; choose another folder with --out") from error
 

@@ -89,7 +89,7 @@ class RunningScenario:
     def start(self) -> None:
         """Creates the scenario, replacing a finished one; raises CliError where one is under way."""
         prepare(self._kube, self._operator, self._namespace, self._notify)
-        page = page_of(self._kube, self._operator)
+        page = page_of(self._operator)
         if page is not None:
             self._console.print(f"Watch it live: {page}", soft_wrap=True, markup=False, highlight=False)
             if self._is_to_open():

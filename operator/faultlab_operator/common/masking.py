@@ -62,11 +62,16 @@ class Secrets:
         finder = Finder(names)
         has_none = _masked(finder, document) == document
         self.values = [value for value in finder.values if value]
-        self.masker = Masker(self.values, names, public=" ".join(_public_names(document)))
+        self._public = " ".join(_public_names(document))
+        self.masker = Masker(self.values, names, self._public)
         """For any text that may repeat one of them."""
         self._locustfiles = [
             (own, own if has_none else _masked_locustfile(self.masker, own)) for own in _locustfiles(document)
         ]
+
+    def extend_masker(self, values: Collection[str]) -> Masker:
+        """Returns a masker that also knows these values."""
+        return Masker([*values, *self.values], self.masker.names, self._public)
 
     def masked(self, document: Any) -> Any:
         """Returns a copy without secrets. Quick for a document that has the same load as the first."""

@@ -22,6 +22,8 @@ class Cache:
         self._listeners: list[Listener] = []
         self.pod_addresses: dict[Key, tuple[str, ...]] = {}
         """Those of all watched pods, also of the pods that are not kept."""
+        self.pod_watchers: list[Callable[[Object, bool], None]] = []
+        """Called with each version of any watched pod, kept or not, and whether it was deleted."""
 
     def get(self, kind: str, namespace: str, name: str) -> Object | None:
         """The object, or None if it does not exist (or is not watched)."""

@@ -48,7 +48,8 @@ class Settings:
     scenarios_dir: Path | None = None
     """Manifests that the lab's page offers to run; None: it offers none."""
     single_user: bool = False
-    """Every user of the API server is its administrator, so faults may name any namespace."""
+    """Every user of the API server is its administrator, so faults may name any namespace, and a run may
+    keep the logs of any of its pods."""
 
     @property
     def pulls(self) -> PullPolicies:

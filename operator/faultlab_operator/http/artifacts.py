@@ -5,6 +5,9 @@
 - `/v1/namespaces/NS/scenarios/NAME/live?after=N`: a LiveView.
 - `/v1/namespaces/NS/scenarios/NAME/artifacts[/FILE]`: of this scenario's run; once the scenario is
   deleted, of the newest run of its name.
+- `/v1/runs/UID/ticket`, with the token: `{"ticket": ...}`, which `?ticket=` accepts in place of the token.
+
+Logs and response bodies need the token. Without it, a file that quotes them is served in its public variant.
 """
 
 import asyncio
@@ -17,6 +20,8 @@ from aiohttp import web
 from faultlab.contract.run import RunList, RunSummary
 from faultlab_operator.http.guard import CLOSED
 from faultlab_operator.http.live import LiveViews
+from faultlab_operator.http.tokens import Tokens
+from faultlab_operator.runs.diagnostics import PUBLIC_VARIANTS, TOKEN_ONLY_FILES, has_private_files
 from faultlab_operator.runs.record import ARTIFACTS
 from faultlab_operator.runs.store import RunStore, StoredRun
 from faultlab_operator.scenario.retention import as_of_now
@@ -43,7 +48,8 @@ elsewhere. Its own <meta> names the one script that may run."""
 class Artifacts:
     """Serves runs, live views and artifacts."""
 
-    def __init__(self, services: Services, store: RunStore, live: LiveViews) -> None:
+    def __init__(self, services: Services, store: RunStore, live: LiveViews, tokens: Tokens) -> None:
+        self._tokens = tokens
         self._services = services
         self._store = store
         self._live = live
@@ -53,6 +59,7 @@ class Artifacts:
         return [
             web.get("/v1/runs", self.runs),
             web.get("/v1/runs/{uid}", self.run),
+            web.get("/v1/runs/{uid}/ticket", self.issue_ticket),
             web.get("/v1/runs/{uid}/artifacts", self.names),
             web.get("/v1/runs/{uid}/artifacts/{file}", self.file),
             web.get(scenario + "/live", self.live),
@@ -87,24 +94,40 @@ class Artifacts:
         found = self._find(request)
         if found is None and "uid" in request.match_info:
             raise _no_run(request)
-        return web.json_response({"artifacts": [] if found is None else list(found.summary.files)})
+        names = [] if found is None else list(found.summary.files)
+        if found is not None and self._tokens.may_read_run(request, found.summary.uid):
+            names += [name for name in TOKEN_ONLY_FILES if (found.path / name).is_file()]
+        return web.json_response({"artifacts": names})
+
+    async def issue_ticket(self, request: web.Request) -> web.Response:
+        self._tokens.require_token(request)
+        found = self._find(request)
+        if found is None:
+            raise _no_run(request)
+        return web.json_response({"ticket": self._tokens.issue_ticket(found.summary.uid)})
 
     async def file(self, request: web.Request) -> web.StreamResponse:
         """Only the known names are served, so no path can lead elsewhere."""
         file = request.match_info["file"]
-        if file not in ARTIFACTS:
+        if file not in (*ARTIFACTS, *TOKEN_ONLY_FILES):
             raise web.HTTPNotFound(
                 text=f"there is no artifact {file[:100]!r}: ask for one of {', '.join(ARTIFACTS)}\n"
             )
         found = self._find(request)
         if found is None:
             raise _no_run(request)
-        if file not in found.summary.files:
+        if not (found.path / file).is_file():
             raise web.HTTPNotFound(text=f"the run has no {file} (yet)\n")
         suffix = file[file.rindex(".") :]
         headers = {"Content-Type": f"{_TYPES[suffix]}; charset=utf-8", "Cache-Control": "no-cache"}
         if suffix == ".html":
             headers["Content-Security-Policy"] = REPORT_POLICY
+        if file in TOKEN_ONLY_FILES or (file in PUBLIC_VARIANTS and has_private_files(found.path)):
+            headers["Cache-Control"] = "no-store"
+            if not self._tokens.may_read_run(request, found.summary.uid):
+                if file in PUBLIC_VARIANTS and (variant := found.path / PUBLIC_VARIANTS[file]).is_file():
+                    return web.FileResponse(variant, headers=headers)
+                self._tokens.require_token(request)
         return web.FileResponse(found.path / file, headers=headers)
 
     def _find(self, request: web.Request) -> StoredRun | None:

@@ -38,6 +38,7 @@ from faultlab_operator.http.observatory.files import PageFiles
 from faultlab_operator.http.observatory.lab_snapshot import LabSnapshots
 from faultlab_operator.http.observatory.service import Observatory
 from faultlab_operator.http.scraping import Scraping
+from faultlab_operator.http.tokens import Tokens
 from faultlab_operator.runs.store import RunStore
 from faultlab_operator.services import Services
 
@@ -95,7 +96,7 @@ def build_pages(
 ) -> web.Application:
     app = _application(services)
     live = LiveViews(services, store)
-    artifacts = Artifacts(services, store, live)
+    artifacts = Artifacts(services, store, live, Tokens(key, services.settings.namespace))
     observatory = Observatory(services, store, key)
     app.cleanup_ctx.append(observatory.watch)
     app.cleanup_ctx.append(LoadNews(services, observatory.journal).lifetime)

@@ -36,7 +36,7 @@ def html_page(template: str, **values: object) -> web.Response:
 class _Assets:
     def __init__(self) -> None:
         self.style = _read("look.css") + _read("pages.css")
-        self.script = _read("refresh.js")
+        self.script = _read("refresh.js") + _read("tickets.js")
         self.policy = (
             f"{CLOSED}; style-src {source_hash(self.style)}; script-src {source_hash(self.script)}; "
             "connect-src 'self'; img-src data:"

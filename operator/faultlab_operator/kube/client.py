@@ -3,16 +3,17 @@
 Objects stay dicts: the `kubernetes` package's models of every kind would take tens of megabytes.
 API paths come from our own table, so no discovery is needed.
 
-Every request ends within TIMEOUT_S, and a call that did not do what it says raises a KubeError. Nothing is
-sent again but what a newer token lets through: reconcilers are level-triggered, and their queue backs off.
+Every request except for a log ends within TIMEOUT_S, and a call that did not do what it says raises a
+KubeError. Nothing is sent again but what a newer token lets through: reconcilers are level-triggered, and
+their queue backs off.
 """
 
 import asyncio
 import json
 import logging
 import re
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from typing import Any, Final, Self
 
 import aiohttp
@@ -25,11 +26,12 @@ from faultlab_operator.kube.connection import Connection
 from faultlab_operator.kube.events import EventRecorder
 from faultlab_operator.kube.merge import merge_patch
 from faultlab_operator.kube.resources import BUILT_IN, WATCHED_BUILT_IN, ResourceInfo, is_ours
-from faultlab_operator.kube.sending import Request, Response, Sender, sender_for
+from faultlab_operator.kube.sending import Request, Response, Sender, create_session, sender_for
 
 log = logging.getLogger(__name__)
 
 TIMEOUT_S: Final = 10.0
+MAX_LOG_CONNECTIONS: Final = 256
 FIELD_MANAGER: Final = "faultlab-operator"
 _BUDGET: Final = re.compile(r"The disruption budget (\S+) (?!is still being processed)")
 """Only the message of a refused eviction names the budget. One that is being processed has not decided."""
@@ -58,6 +60,7 @@ class KubeClient:
         self._resources = {**BUILT_IN, **(custom_resources or {})}
         self._watched = {*WATCHED_BUILT_IN, *(custom_resources or {})}
         self._sender: Sender | None = None
+        self._log_session: aiohttp.ClientSession | None = None
         self._events = EventRecorder(self)
 
     async def __aenter__(self) -> Self:
@@ -67,6 +70,8 @@ class KubeClient:
     async def __aexit__(self, *_: object) -> None:
         if self._sender is not None:
             await self._sender.close()
+        if self._log_session is not None:
+            await self._log_session.close()
 
     async def version(self) -> str:
         """Returns the API server's version, such as `v1.34.4`."""
@@ -77,16 +82,51 @@ class KubeClient:
         return await self._call("GET", self._resources[kind].path(namespace, name))
 
     async def list(
-        self, kind: str, namespace: str | None = None, labels: Mapping[str, str] | None = None
+        self,
+        kind: str,
+        namespace: str | None = None,
+        labels: Mapping[str, str] | None = None,
+        *,
+        fields: str = "",
     ) -> list[Object]:
         """All objects of a kind, with `kind` and `apiVersion` filled in. Raises NotFound for an
-        unknown kind."""
+        unknown kind. `fields` is a field selector."""
         info = self._resources[kind]
         selector = ",".join(f"{key}={value}" for key, value in (labels or {}).items())
-        answer = await self._call(
-            "GET", info.path(namespace), query={"labelSelector": selector} if selector else None
-        )
+        selectors = {"labelSelector": selector, "fieldSelector": fields}
+        query = {name: value for name, value in selectors.items() if value}
+        answer = await self._call("GET", info.path(namespace), query=query)
         return [{"apiVersion": info.api_version, "kind": kind, **item} for item in answer["items"]]
+
+    @asynccontextmanager
+    async def open_log(
+        self, namespace: str, pod: str, query: Mapping[str, str]
+    ) -> AsyncIterator[AsyncIterator[bytes]]:
+        """Requests `pods/log` and yields its chunks. Raises KubeError, also while they are read.
+
+        Logs have their own connection pool, so that no other request ever waits for a stream.
+        """
+        if self._log_session is None:
+            self._log_session = create_session(self._connection, FIELD_MANAGER, MAX_LOG_CONNECTIONS)
+        path, authorization = (
+            self._resources["Pod"].path(namespace, pod, "log"),
+            self._connection.authorization,
+        )
+        timeout = aiohttp.ClientTimeout(total=None if "follow" in query else TIMEOUT_S, connect=TIMEOUT_S)
+        try:
+            credential = authorization.cached() or await asyncio.to_thread(authorization)
+            headers = {**credential.headers, "Accept": "application/json, */*", "Accept-Encoding": "identity"}
+            async with self._log_session.get(
+                self._connection.server + path, params=query, headers=headers, timeout=timeout
+            ) as response:
+                if response.status == 401:
+                    await asyncio.to_thread(authorization, credential)  # For the caller's next attempt.
+                if not response.ok:
+                    body = await response.text("utf-8", "replace")
+                    raise _failure("GET", path, Response(response.status, response.reason or "", body))
+                yield response.content.iter_any()
+        except (CredentialsError, aiohttp.ClientError, TimeoutError, OSError) as error:
+            raise Unavailable(0, "NoAnswer", f"GET {path}: {error!r}") from error
 
     async def apply(self, obj: Mapping[str, Any]) -> Object:
         """Creates the object or takes over the fields that it names (server-side apply, forced)."""

@@ -46,6 +46,15 @@ def sender_for(connection: Connection, user_agent: str) -> Sender:
     return AiohttpSender(connection, user_agent)
 
 
+def create_session(connection: Connection, user_agent: str, max_connections: int) -> aiohttp.ClientSession:
+    """Returns a session with its own connection pool. Each request must bring the credential."""
+    return aiohttp.ClientSession(
+        connector=aiohttp.TCPConnector(limit=max_connections, ssl=connection.tls or True),
+        headers=[("User-Agent", user_agent), ("Accept", "application/json"), *connection.impersonation],
+        proxy=connection.proxy,
+    )
+
+
 class LibrarySender:
     def __init__(self, connection: Connection, user_agent: str) -> None:
         from kubernetes.aio.client import ApiClient, Configuration
@@ -90,11 +99,7 @@ class LibrarySender:
 class AiohttpSender:
     def __init__(self, connection: Connection, user_agent: str) -> None:
         self._server = connection.server
-        self._session = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(limit=MAX_CONNECTIONS, ssl=connection.tls or True),
-            headers=[("User-Agent", user_agent), ("Accept", "application/json"), *connection.impersonation],
-            proxy=connection.proxy,
-        )
+        self._session = create_session(connection, user_agent, MAX_CONNECTIONS)
 
     async def send(self, request: Request, headers: dict[str, str]) -> Response:
         async with self._session.request(

@@ -10,17 +10,16 @@ from typing import Final, Literal, TypeVar
 
 import msgspec
 
+from faultlab.contract.run_files import CONTAINERS_FILE as CONTAINERS_FILE
+from faultlab.contract.run_files import LEAD_FILE as LEAD_FILE
+from faultlab.contract.run_files import LOGS_FILE as LOGS_FILE
+from faultlab.contract.run_files import PUBLIC_REPORT_FILE as PUBLIC_REPORT_FILE
+from faultlab.contract.run_files import RESPONSES_FILE as RESPONSES_FILE
+from faultlab.contract.run_files import TOKEN_ONLY_FILES as TOKEN_ONLY_FILES
 from faultlab_operator.runs.decoding import decode_stored
 from faultlab_operator.runs.errors import RecordError
 from faultlab_operator.runs.record import REPORT_FILE, replace_file
 
-CONTAINERS_FILE: Final = "containers.json"
-LOGS_FILE: Final = "logs.json"
-RESPONSES_FILE: Final = "responses.json"
-LEAD_FILE: Final = "lead.json"
-PUBLIC_REPORT_FILE: Final = "report-public.html"
-
-TOKEN_ONLY_FILES: Final = (LOGS_FILE, RESPONSES_FILE, LEAD_FILE)
 PUBLIC_VARIANTS: Final = {REPORT_FILE: PUBLIC_REPORT_FILE}
 """Maps each file that may quote diagnostics to the file that a request without the token gets instead.
 

@@ -17,6 +17,7 @@ from faultlab.contract.load import SERVICE_PROTOCOLS
 from faultlab.contract.own_client import LOG_FILE
 from faultlab.contract.pod_traffic import FaultTraffic
 from faultlab.contract.run import FaultRecord, PhaseRecord, RunEvent, VerdictDocument
+from faultlab.contract.run_files import CONTAINERS_FILE
 from faultlab.contract.wording import weighed
 from faultlab_operator.common.masking import Secrets
 from faultlab_operator.common.pod_problems import Crash, Unready
@@ -49,6 +50,7 @@ ARTIFACTS = (
     HISTORY_FILE,
     RUN_FILE,
     USAGE_FILE,
+    CONTAINERS_FILE,
     *LOCUST_FILES,
     LOG_FILE,
 )

@@ -100,6 +100,8 @@ class KubernetesWorld:
             await run.relays.close(remove=True)
         document = run.verdict()
         faults = observation.see_faults(scenario, cache)
+        if (scenario.status.phase or "Pending") != "Pending":
+            run.diagnostics.observe(run.listening.found, faults.values())
         if scenario.status.phase == "WarmUp":
             run.note_standbys()
         unready = run.unready(progress_of(scenario.status), (each.record for each in faults.values()))
@@ -185,6 +187,7 @@ class KubernetesWorld:
                 await self._run.transfer.advance(lambda: self._collect(progress))
                 self._run.report_transfer()
             case Judge(progress):
+                await self._run.diagnostics.finish(self._run.secrets)
                 self._judge(progress)
             case Cleanup():
                 await clean_up(self._services, self._scenario)

@@ -48,6 +48,7 @@ from faultlab_operator.scenario.collection.run_relays import RunRelays
 from faultlab_operator.scenario.collection.run_traffic import RunTraffic
 from faultlab_operator.scenario.collection.transfer import Transfer
 from faultlab_operator.scenario.collection.usage_sampler import UsageSampler
+from faultlab_operator.scenario.diagnostics.collector import DiagnosticsCollector
 from faultlab_operator.scenario.judge_process import JudgeProcess
 from faultlab_operator.scenario.manifests import load_name, loaded_system, systems_of
 from faultlab_operator.scenario.nemesis.abilities import describe_left_out, impossible_faults
@@ -85,6 +86,7 @@ class OngoingRun:
         self.traffic = RunTraffic(services, agents, scenario, self.listening.found)
         self.relays = RunRelays(services, agents, scenario)
         self.endpoints = EndpointsSampler(services.kube, scenario.metadata.namespace)
+        self.diagnostics = DiagnosticsCollector(services, scenario, directory)
         self._restarts = RestartLog()
         self.judge: JudgeProcess | None = None
         self.load_started_at: str | None = None
@@ -353,6 +355,9 @@ class OngoingRun:
         self.traffic.close()
         self.endpoints.close()
         await self.transfer.close()
+        if not is_over:
+            await self.diagnostics.finish(self.secrets, read_rest=False)
+        await self.diagnostics.close()
         self.writers.close()
         self.listening.close()
         self._hurry.close()

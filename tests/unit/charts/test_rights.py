@@ -27,6 +27,8 @@ WRITTEN = {
         for kind in ("configmaps", "services", "statefulsets.apps", "poddisruptionbudgets.policy")
     ),
     "list services",
+    "get pods/log",
+    "list events",
     "list endpointslices.discovery.k8s.io",
     *(f"{verb} deployments.apps" for verb in ("create", "get", "patch", "delete")),
     *(f"get {kind}" for kind in ("replicasets.apps", "daemonsets.apps", "jobs.batch")),

@@ -5,7 +5,6 @@ knows. `http.guard` refuses their requests by Origin besides.
 """
 
 import asyncio
-import hmac
 import secrets
 import time
 from collections.abc import Awaitable, Callable, Mapping
@@ -18,7 +17,7 @@ import yaml
 from aiohttp import web
 
 from faultlab.contract.labels import CHAOS
-from faultlab.contract.observatory import TOKEN_HEADER, Action, ActionList, Done, Order, page_token
+from faultlab.contract.observatory import Action, ActionList, Done, Order
 from faultlab_kube.errors import InputError
 from faultlab_kube.parsing import parse_value
 from faultlab_operator.core import Key
@@ -31,6 +30,7 @@ from faultlab_operator.faults.rounds import awaits_round
 from faultlab_operator.faults.state import HEAL_NOW, is_finished, parsed
 from faultlab_operator.http.observatory import all_members
 from faultlab_operator.http.observatory.keys import Request, Where, answer_of, typed
+from faultlab_operator.http.tokens import Tokens
 from faultlab_operator.replay.view_model import id_of, speaks_of
 from faultlab_operator.resources.base import API_VERSION
 from faultlab_operator.services import Services
@@ -55,7 +55,7 @@ class Actions:
 
     def __init__(self, services: Services, key: Callable[[], str]) -> None:
         self._services = services
-        self._key = key
+        self.require_token = Tokens(key, services.settings.namespace).require_token
         self._gestures = {gesture.name: (kind, gesture) for kind, gesture in _gestures()}
 
     def routes(self) -> list[web.RouteDef]:
@@ -77,18 +77,6 @@ class Actions:
             raise web.HTTPBadRequest(text=f"that is no order: {error}\n") from error
         done = await _written(lambda: self._carry_out(order))
         return _json(done, status=200 if order.preview else 201)
-
-    def require_token(self, request: web.Request) -> None:
-        """Raises HTTPForbidden unless the token is there."""
-        key, given = self._key(), request.headers.get(TOKEN_HEADER, "")
-        if not key:
-            raise web.HTTPServiceUnavailable(text="the operator is still starting; try again\n")
-        if not hmac.compare_digest(given.encode(), page_token(key).encode()):
-            raise web.HTTPForbidden(
-                text="this needs the token: open the page by the link that `faultlab status` prints, on a "
-                f"cluster `kubectl -n {self._services.settings.namespace} exec deployment/faultlab-operator "
-                "-- faultlab-operator --page`\n"
-            )
 
     async def start_scenario(self, manifest: Manifest) -> str:
         """Puts a namespace into the manifest, creates it, and returns its uid. Raises HTTPException."""

@@ -24,7 +24,7 @@ def cluster() -> Cluster:
 
 def page(cluster: Cluster) -> str | None:
     kube = cluster.kube()
-    return page_of(kube, OperatorPod(kube))
+    return page_of(OperatorPod(kube))
 
 
 def test_it_has_the_token_that_the_operator_expects(cluster: Cluster) -> None:

@@ -316,6 +316,34 @@ def test_overlong_line_is_cut_and_comes_back_whole(tmp_path: Path) -> None:
     assert asyncio.run(write_and_read()) == long.decode() + "\n"
 
 
+async def test_overlong_line_has_one_timestamp(tmp_path: Path) -> None:
+    log = logs.ContainerLog(tmp_path / "0.log")
+    log.feed("stdout", b"x" * (logs.MAX_LINE_BYTES + 5) + b"\n")
+    log.close()
+    assert (await collect(log.path, log, timestamps=True)).count("Z ") == 1
+
+
+async def test_follower_gets_each_line_of_a_removed_pod_once(tmp_path: Path) -> None:
+    log = logs.ContainerLog(tmp_path / "0.log")
+    log.feed("stdout", b"backlog\n" * 5000)
+    pieces = logs.read(log.path, log, follow=True, tail_lines=None, timestamps=False)
+    first = await anext(pieces)
+    logs.remove(log.path)
+    log.feed("stdout", b"last\n")
+    log.close()
+    assert first + b"".join([piece async for piece in pieces]) == b"backlog\n" * 5000 + b"last\n"
+
+
+async def test_tail_reaches_into_the_rotated_file(tmp_path: Path, monkeypatch: Any) -> None:
+    monkeypatch.setattr(logs, "MAX_FILE_BYTES", 100)
+    log = logs.ContainerLog(tmp_path / "0.log")
+    log.feed("stdout", b"1\n2\n")
+    log.feed("stdout", b"3\n")
+    log.close()
+    tails = [await collect(log.path, log, tail_lines=count) for count in (0, 2, 9)]
+    assert tails == ["", "2\n3\n", "1\n2\n3\n"]
+
+
 # Pages
 
 

@@ -99,6 +99,7 @@ class Lab:
     store: RunStore
     unready: str | None = None
     hub: FakeHub = field(default_factory=FakeHub)
+    key: str = ""
 
     @property
     def cache(self) -> Cache:
@@ -157,7 +158,7 @@ def make_lab(data_dir: Path, **settings: Any) -> Lab:
 @asynccontextmanager
 async def serving(lab: Lab) -> AsyncIterator[tuple[aiohttp.ClientSession, aiohttp.ClientSession]]:
     """Clients of the pages and of the loads' port; redirects are up to the test."""
-    pages = await start(lab.services, lab.store, lambda: lab.unready)
+    pages = await start(lab.services, lab.store, lambda: lab.unready, lambda: lab.key)
     async with (
         aiohttp.ClientSession(f"http://127.0.0.1:{pages.port}") as page,
         aiohttp.ClientSession(f"http://127.0.0.1:{pages.locust_port}") as loads,

@@ -8,12 +8,10 @@ import csv
 import io
 import json
 import os
-import re
 import sys
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from functools import lru_cache
-from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, Final
 
@@ -29,14 +27,12 @@ from faultlab.contract.locustfile.masking import (
 from faultlab.contract.locustfile.settings import BadSettings, read_settings
 from faultlab.contract.locustfile.variables import secret_variables
 from faultlab.load.service.numbering import SharedNumbering
-from faultlab.masking import PLACEHOLDER, Finder, Masker
+from faultlab.masking import PLACEHOLDER, Finder, Masker, split_secret
 
 if TYPE_CHECKING:  # Importing Locust patches the process, which must wait until the load starts.
     from flask import Flask, Response
 
 _LONGEST_REMEMBERED: Final = 1024
-_MOST_PARTS: Final = 4096
-"""Of one value from a Secret."""
 _PAGE_DATA: Final = "window.templateArgs = "
 _TEXT_COLUMNS: Final = frozenset({"Type", "Method", "Name", "Error", "Message", "Traceback"})
 
@@ -80,7 +76,7 @@ class LoadSecrets:
         from_secrets = Finder(self._names)
         for name in secret_variables():
             whole = os.environ.get(name, "")
-            for value in (whole, *islice(_parts_of(whole), _MOST_PARTS)):
+            for value in split_secret(whole):
                 # The manifest shows the code, so its words are public, as is the user `orders` in `/orders`.
                 if not (value.isalpha() and any(value in source for source in sources)):
                     from_secrets.hide(value)
@@ -130,24 +126,6 @@ def _listed_in(variable: str) -> list[str]:
     with suppress(ValueError, TypeError):
         return [str(each) for each in json.loads(variable)]
     return []
-
-
-def _parts_of(value: str) -> Iterator[str]:
-    """Yields what code may take out of a value: the strings of JSON, or the fields of `ann:a,bob:b`."""
-    try:
-        nodes = [json.loads(value)]
-    except (ValueError, RecursionError):
-        nodes = [value]
-    while nodes:
-        node = nodes.pop()
-        if isinstance(node, dict | list):
-            nodes += node.values() if isinstance(node, dict) else node
-        elif isinstance(node, str):
-            yield node
-            for item in re.split(r"[,;|\n]", node):
-                # The host and path of a URL are no secrets, and its login is found by its place.
-                fields = [] if "://" in item else [item.partition(":")[2], *item.split(":")]
-                yield from (field.strip().strip("\"'") for field in fields)
 
 
 SECRETS: Final = LoadSecrets()

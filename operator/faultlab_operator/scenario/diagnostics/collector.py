@@ -1,0 +1,259 @@
+"""Follows a run's pods in the background, and stores their logs and terminations when the run ends.
+
+Diagnostics only explain a verdict. So no error in here reaches the run, and every wait has a deadline.
+"""
+
+import asyncio
+import logging
+import time
+from collections import defaultdict
+from collections.abc import Collection, Coroutine, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+from faultlab_operator.children.ownership import is_terminating
+from faultlab_operator.common.containers import container_statuses
+from faultlab_operator.common.controllers import workload_of
+from faultlab_operator.common.masking import Secrets
+from faultlab_operator.common.times import wall_ns
+from faultlab_operator.core import Key
+from faultlab_operator.core.cache import Object
+from faultlab_operator.errors import KubeError, Refused
+from faultlab_operator.loads.pod import load_pod_name
+from faultlab_operator.runs.diagnostics import ContainerLog, WithheldReason
+from faultlab_operator.scenario.diagnostics.log_masking import build_mask, fetch_load_secrets, mask_lines
+from faultlab_operator.scenario.diagnostics.log_reader import LogReader, ReaderContext
+from faultlab_operator.scenario.diagnostics.scope import Scope
+from faultlab_operator.scenario.diagnostics.storage import save_containers, save_logs
+from faultlab_operator.scenario.diagnostics.terminations import TerminationLog, find_ended_instances
+from faultlab_operator.scenario.diagnostics.tracked_pod import TrackedPod
+from faultlab_operator.scenario.manifests import load_name
+from faultlab_operator.scenario.resource import Scenario
+from faultlab_operator.scenario.world import FaultSeen
+from faultlab_operator.services import Services
+
+log = logging.getLogger(__name__)
+
+MAX_PODS: Final = 1000
+MAX_READERS: Final = 1000
+MAX_ACTIVE_READERS: Final = 128
+FINISH_TIMEOUT_S: Final = 5.0
+RETRY_INTERVAL_S: Final = 1.0
+
+
+class DiagnosticsCollector:
+    """Call `observe` at each reconcile, `finish` before the judge starts, and `close` in any case."""
+
+    def __init__(self, services: Services, scenario: Scenario, directory: Path) -> None:
+        started_at = scenario.status.started_at
+        since_ns = wall_ns(started_at) if started_at else time.time_ns()
+        self._services = services
+        self._scenario = scenario
+        self._namespace = scenario.metadata.namespace
+        self._directory = directory
+        self._scope = Scope(services, scenario)
+        self._context = ReaderContext(services.kube, since_ns, self._is_permitted)
+        self._terminations = TerminationLog(since_ns)
+        self._pods: dict[str, TrackedPod] = {}
+        self._responders: set[str] = set()
+        """The uids of the pods that may have answered the load."""
+        self._readers: dict[tuple[str, str, int], LogReader] = {}
+        self._following: dict[LogReader, asyncio.Task[None]] = {}
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._withheld: defaultdict[WithheldReason, set[str]] = defaultdict(set)
+        self._load_pod: Object | None = None
+        self._load_secrets: list[str] | None = None
+        self._listed_systems: set[Key] | None = None
+        self._explained_count = 0
+        self._changed = asyncio.Event()
+        self._is_started = False
+        self._is_closed = False
+
+    def observe(self, systems: Mapping[Key, Object], faults: Collection[FaultSeen]) -> None:
+        """Takes in the run's current systems and faults. The first call starts the collection."""
+        if self._is_closed:
+            return
+        self._scope.systems = systems
+        times = [moment for fault in faults for moment in (fault.record.onset, fault.record.healed_at)]
+        self._context.buffer.fault_times_ns = sorted(wall_ns(moment) for moment in times if moment)
+        for fault in faults:
+            self._terminations.killed_by_faults |= fault.kills
+        if not self._is_started:
+            self._is_started = True
+            self._services.cache.pod_watchers.append(self._on_pod)
+            self._spawn(self._sync_forever())
+        if self._listed_systems != systems.keys():
+            self._changed.set()
+
+    async def check_responses(self) -> WithheldReason | None:
+        """Returns why the bodies of the load's responses must not be kept, or None if they may."""
+        if not self._scenario.spec.keeps_response_bodies:
+            return "disabled"
+        if self._scope.has_consent():
+            return None
+        try:
+            async with asyncio.timeout(FINISH_TIMEOUT_S):
+                await self._find_pods()
+        except (KubeError, TimeoutError):
+            return "unavailable"
+        owns_all = len(self._pods) < MAX_PODS and all(self._pods[uid].is_owned for uid in self._responders)
+        return None if owns_all and self._scope.owns_load_route() else "noConsent"
+
+    async def finish(self, secrets: Secrets, *, read_rest: bool = True) -> None:
+        """Ends the collection and writes the files. Later calls do nothing."""
+        if self._is_closed or not self._is_started:
+            return
+        unfinished = list(self._following)
+        await self.close()
+        if read_rest:
+            final_reads = [self._spawn(reader.read_rest()) for reader in unfinished]
+            self._explained_count = 0  # An Event may have arrived after the termination that it explains.
+            await asyncio.wait([*final_reads, self._spawn(self._sync())], timeout=FINISH_TIMEOUT_S)
+            await self.close()
+        try:
+            await asyncio.to_thread(self._save, secrets)
+        except Exception:
+            log.exception("cannot store the diagnostics of %s", self._scenario.metadata.name)
+
+    async def close(self) -> None:
+        """Ends the collection without writing anything."""
+        self._is_closed = True
+        with suppress(ValueError):
+            self._services.cache.pod_watchers.remove(self._on_pod)
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._reap)
+        return task
+
+    def _reap(self, task: asyncio.Task[None]) -> None:
+        self._tasks.discard(task)
+        if not task.cancelled() and (error := task.exception()):
+            log.warning("the diagnostics of %s are incomplete", self._scenario.metadata.name, exc_info=error)
+
+    def _is_permitted(self, pod: TrackedPod) -> bool:
+        return bool(pod.is_owned) or self._scope.has_consent()
+
+    def _is_leftover(self, pod: TrackedPod) -> bool:
+        """Returns whether the pod belongs to an earlier run of the same name."""
+        return pod.is_owned is False and self._scope.has_own_labels(pod.manifest)
+
+    def _on_pod(self, manifest: Object, is_gone: bool) -> None:
+        metadata = manifest["metadata"]
+        if metadata.get("namespace") != self._namespace:
+            return
+        if metadata["name"] == load_pod_name(load_name(self._scenario)):
+            self._on_load_pod(manifest)
+        if metadata["uid"] not in self._pods:
+            if is_gone or is_terminating(manifest) or not self._scope.includes(manifest):
+                return
+            if len(self._pods) >= MAX_PODS:
+                self._withheld.setdefault("limit", {metadata["name"]})
+                return
+        pod = self._pods.setdefault(metadata["uid"], TrackedPod(manifest))
+        pod.update(manifest)
+        pod.is_gone |= is_gone
+        if is_terminating(pod.manifest) and self._load_pod is None:
+            self._responders.discard(pod.uid)
+        elif not is_terminating(pod.manifest) and self._scope.may_answer_load(manifest):
+            self._responders.add(pod.uid)
+        self._terminations.add_pod(time.time_ns(), pod.manifest, is_gone=is_gone)
+        self._start_readers(pod)
+        self._changed.set()
+
+    def _on_load_pod(self, manifest: Object) -> None:
+        is_new = self._load_pod is None or self._load_pod["metadata"]["uid"] != manifest["metadata"]["uid"]
+        if is_new and not is_terminating(manifest):
+            self._load_pod, self._load_secrets = manifest, None
+            self._changed.set()
+
+    def _start_readers(self, pod: TrackedPod) -> None:
+        if pod.is_owned is None or self._is_leftover(pod):
+            return
+        if not self._scenario.spec.keeps_logs:
+            self._withheld["disabled"].add(pod.name)
+            return
+        for reader in self._following:
+            if reader.pod is pod:
+                reader.pod_changed.set()
+        for status in container_statuses(pod.manifest):
+            for instance, _ in find_ended_instances(status, self._context.since_ns):
+                self._start_reader(pod, status["name"], instance)
+            if "running" in (status.get("state") or {}):
+                self._start_reader(pod, status["name"], status.get("restartCount", 0))
+
+    def _start_reader(self, pod: TrackedPod, container: str, instance: int) -> None:
+        key = (pod.uid, container, instance)
+        if key in self._readers:
+            return
+        if len(self._readers) >= MAX_READERS or len(self._following) >= MAX_ACTIVE_READERS:
+            self._withheld["limit"].add(pod.name)
+            return
+        reader = self._readers[key] = LogReader(self._context, pod, container, instance)
+        self._following[reader] = self._spawn(reader.read_rest() if self._is_closed else reader.follow())
+        self._following[reader].add_done_callback(lambda _: self._following.pop(reader))
+
+    async def _sync_forever(self) -> None:
+        while True:
+            self._changed.clear()
+            try:
+                await self._sync()
+            except KubeError as error:
+                log.debug("cannot look up the pods of %s: %s", self._scenario.metadata.name, error)
+                await asyncio.sleep(RETRY_INTERVAL_S)
+            else:
+                await self._changed.wait()
+
+    async def _sync(self) -> None:
+        """Asks the API server for what the watch does not deliver. Raises KubeError."""
+        kube = self._services.kube
+        await self._find_pods()
+        if (load_pod := self._load_pod) and self._load_secrets is None and self._scenario.spec.keeps_logs:
+            values = await fetch_load_secrets(kube, load_pod)
+            self._load_secrets = values if load_pod is self._load_pod else None
+        if (count := self._terminations.probed_count) > self._explained_count:
+            # An Event keeps only its first and last time, so it is read after each termination.
+            with suppress(Refused):
+                self._terminations.add_events(
+                    await kube.list("Event", self._namespace, fields="reason=Killing")
+                )
+            self._explained_count = count
+        if self._is_closed and self._following:
+            await asyncio.wait(self._following.values())
+
+    async def _find_pods(self) -> None:
+        if (systems := set(self._scope.systems)) != self._listed_systems:
+            for manifest in await self._services.kube.list("Pod", self._namespace):
+                self._on_pod(manifest, False)
+            self._listed_systems = systems
+        for pod in list(self._pods.values()):
+            if pod.is_owned is None:
+                pod.is_owned = await self._scope.check_ownership(pod.manifest)
+                self._start_readers(pod)
+
+    def _save(self, secrets: Secrets) -> None:
+        self._context.buffer.trim()
+        pods = {uid: pod for uid, pod in self._pods.items() if not self._is_leftover(pod)}
+        mask = build_mask(secrets, (pod.manifest for pod in pods.values()), self._load_secrets or ())
+        can_mask = self._load_pod is None or self._load_secrets is not None
+        logs = []
+        for reader in self._readers.values():
+            pod = reader.pod
+            if problem := reader.problem or (None if can_mask else "unavailable"):
+                self._withheld[problem].add(pod.name)
+            elif reader.raw.blocks or reader.raw.cut_after:
+                lines, is_cut = mask_lines(reader.raw, mask), reader.raw.cut_after or not reader.is_complete
+                workload = workload_of(pod.manifest).name
+                logs.append(
+                    ContainerLog(
+                        pod.name, reader.container, reader.instance, lines, is_cut, workload, pod.uid
+                    )
+                )
+        terminations = [record for record in self._terminations.build_records() if record.pod_uid in pods]
+        save_containers(self._directory, terminations, self._withheld)
+        save_logs(self._directory, logs)

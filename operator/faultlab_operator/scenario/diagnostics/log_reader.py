@@ -1,0 +1,205 @@
+"""Reads the log of one container instance through the API server, across broken connections and restarts."""
+
+import asyncio
+import logging
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Final
+
+from faultlab_operator.common.times import from_wall_ns
+from faultlab_operator.errors import KubeError
+from faultlab_operator.kube.client import KubeClient
+from faultlab_operator.runs.diagnostics import WithheldReason
+from faultlab_operator.scenario.diagnostics.log_buffer import MAX_LINE_BYTES, LogBuffer, parse_timestamp
+from faultlab_operator.scenario.diagnostics.tracked_pod import TrackedPod
+
+log = logging.getLogger(__name__)
+
+MAX_STREAMS: Final = 32
+"""Further containers of a run are polled. Each stream takes one of a node's few inotify instances."""
+MAX_BURST_BYTES: Final = 1 << 20
+MAX_BYTES_PER_S: Final = 256 << 10
+"""A container that writes more is sampled: its stream is closed, and later resumes at its newest lines."""
+MAX_FINAL_ATTEMPTS: Final = 3
+TAIL_LINES: Final = 1000
+SAMPLE_LINES: Final = 100
+BATCH_INTERVAL_S: Final = 0.1
+RETRY_INTERVAL_S: Final = 2.0
+
+
+@dataclass
+class ReaderContext:
+    """The state that the readers of one run share."""
+
+    kube: KubeClient
+    since_ns: int
+    is_permitted: Callable[[TrackedPod], bool]
+    buffer: LogBuffer = field(default_factory=LogBuffer)
+    streaming: set["LogReader"] = field(default_factory=set)
+    flooding: set["LogReader"] = field(default_factory=set)
+
+
+class LogReader:
+    """Fills `raw`. Errors of the API server end up in `problem`, and are never raised."""
+
+    def __init__(self, context: ReaderContext, pod: TrackedPod, container: str, instance: int) -> None:
+        self.pod = pod
+        self.container = container
+        self.instance = instance
+        self.raw = context.buffer.create_log()
+        self.problem: WithheldReason | None = "unavailable"
+        self.is_complete = False
+        """No line is missing after the last one that was read."""
+        self.pod_changed = asyncio.Event()
+        self._context = context
+        self._last_line = b""
+        self._last_ns = context.since_ns
+        self._is_resuming = False
+        self._has_seen_last_line = False
+
+    async def follow(self) -> None:
+        """Reads until the instance has ended."""
+        context = self._context
+        while self._is_running() and self.problem != "forbidden":
+            self.pod_changed.clear()
+            if len(context.streaming) < MAX_STREAMS:
+                context.streaming.add(self)
+            try:
+                follow = self in context.streaming
+                if await self._read(follow=follow) and follow:
+                    self.is_complete = True
+            finally:
+                context.streaming.discard(self)
+            with suppress(TimeoutError):
+                # The more containers flood, the longer each pauses, which bounds their total rate.
+                factor = len(context.flooding) if self in context.flooding else 1
+                async with asyncio.timeout(RETRY_INTERVAL_S * factor):
+                    await self.pod_changed.wait()
+        await self.read_rest()
+
+    async def read_rest(self) -> None:
+        """Reads up to the present end of the log, if the kubelet still has it."""
+        for _ in range(MAX_FINAL_ATTEMPTS):
+            if self._is_available() and await self._read(follow=False):
+                self.is_complete = True
+                break
+        self._context.flooding.discard(self)
+
+    def _count_successors(self) -> int:
+        return self.pod.count_restarts(self.container) - self.instance
+
+    def _is_running(self) -> bool:
+        is_current = not self.pod.is_gone and self._count_successors() == 0
+        return is_current and self.pod.is_in_state(self.container, "running")
+
+    def _is_available(self) -> bool:
+        # During a back-off, a kubelet answers `previous` with the latest instance.
+        reach = 0 if self.pod.is_in_state(self.container, "waiting") else 1
+        return not self.pod.is_gone and self.problem != "forbidden" and self._count_successors() <= reach
+
+    async def _read(self, *, follow: bool) -> bool:
+        """Makes one request, and returns whether it reached the end of the log."""
+        if not self._check_consent():
+            return False
+        try:
+            if not await self._receive(follow=follow):
+                return False
+        except KubeError as error:
+            log.debug("cannot read the log of %s: %s", self.pod.name, error)
+            if error.status == 403:
+                self.problem = "forbidden"
+            return False
+        self._context.flooding.discard(self)
+        return True
+
+    def _check_consent(self) -> bool:
+        if self._context.is_permitted(self.pod):
+            return True
+        self.problem = "noConsent"
+        return False
+
+    def _build_query(self, *, follow: bool) -> dict[str, str]:
+        # The API takes whole seconds, so the answer overlaps what was read before.
+        since = from_wall_ns(self._last_ns).partition(".")[0] + "Z"
+        query = {"container": self.container, "timestamps": "true", "sinceTime": since}
+        if follow:
+            query["follow"] = "true"
+        if self._count_successors():
+            query["previous"] = "true"
+        if self in self._context.flooding:
+            query["tailLines"] = str(SAMPLE_LINES)
+        elif self._last_line:
+            query["tailLines"] = str(TAIL_LINES)
+        return query
+
+    async def _receive(self, *, follow: bool) -> bool:
+        successors = self._count_successors()
+        self._is_resuming, self._has_seen_last_line = True, not self._last_line
+        allowance, checked_at = float(MAX_BURST_BYTES), time.monotonic()
+        partial = b""
+        query = self._build_query(follow=follow)
+        async with self._context.kube.open_log(self.pod.namespace, self.pod.name, query) as chunks:
+            if not await self._verify_source(successors):
+                return False
+            async for chunk in chunks:
+                if not self._check_consent():
+                    return False
+                lines, newline, partial = (partial + chunk).rpartition(b"\n")
+                partial = partial[:MAX_LINE_BYTES]
+                self._add(lines + newline)
+                now = time.monotonic()
+                allowance = min(MAX_BURST_BYTES, allowance + (now - checked_at) * MAX_BYTES_PER_S) - len(
+                    chunk
+                )
+                checked_at = now
+                if allowance < 0:
+                    self._context.flooding.add(self)
+                    self.is_complete = False
+                    return False
+                await asyncio.sleep(BATCH_INTERVAL_S if follow else 0)
+        if partial and parse_timestamp(partial) is None:
+            # A kubelet reports a late error, such as a lack of inotify instances, in the body.
+            return False
+        if partial:
+            self._add(partial + b"\n")
+        self.problem = None
+        return True
+
+    async def _verify_source(self, successors: int) -> bool:
+        """Checks that neither pod nor instance has been replaced, since a log is requested by name alone."""
+        fields = f"metadata.name={self.pod.name}"
+        for manifest in await self._context.kube.list("Pod", self.pod.namespace, fields=fields):
+            if manifest["metadata"]["uid"] != self.pod.uid:
+                self.pod.is_gone = True
+                return False
+            self.pod.update(manifest)
+        return self._count_successors() == successors
+
+    def _add(self, lines: bytes) -> None:
+        if self._is_resuming:
+            lines = self._skip_known(lines)
+        if not lines:
+            return
+        self.problem, self.is_complete = None, False
+        self._context.buffer.append(self.raw, lines)
+        last_line = lines[lines.rfind(b"\n", 0, -1) + 1 : -1]
+        if (time_ns := parse_timestamp(last_line)) is not None:
+            self._last_line, self._last_ns = last_line[:MAX_LINE_BYTES], time_ns
+
+    def _skip_known(self, lines: bytes) -> bytes:
+        """Drops the lines that were read before or predate the run. Marks a cut if there is no overlap."""
+        start = 0
+        while start < len(lines):
+            end = lines.index(b"\n", start)
+            line = lines[start:end][:MAX_LINE_BYTES]
+            time_ns = parse_timestamp(line) or 0
+            if line == self._last_line:
+                self._has_seen_last_line = True
+            elif time_ns > self._last_ns or (time_ns == self._last_ns and self._has_seen_last_line):
+                self._is_resuming = False
+                self.raw.cut_after |= not self._has_seen_last_line
+                break
+            start = end + 1
+        return lines[start:]
