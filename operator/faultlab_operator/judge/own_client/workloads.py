@@ -1,14 +1,17 @@
 """Measures the history of a user's own client by its workload. Pure."""
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from faultlab.contract.own_client import FinalReads
 from faultlab.history.operations import Operation
-from faultlab_operator.judge.lost_writes import Moment, check_durability
+from faultlab.history.table import between
+from faultlab_operator.judge.lost_writes import Kept, Moment, check_durability
+from faultlab_operator.judge.lost_writes.key_types import end_of, keys_of
 from faultlab_operator.judge.own_client import logs, queues, sets
 from faultlab_operator.judge.own_client.contents import Contents
-from faultlab_operator.judge.own_client.ending import confirmed
+from faultlab_operator.judge.own_client.ending import confirmed, has_stopped_changing, last_answers
 
 COLLECTIONS: Final = {"set": sets.contents_of, "queue": queues.contents_of, "log": logs.contents_of}
 """The workloads that the general checkers do not know."""
@@ -24,7 +27,52 @@ def contents_of(
         return COLLECTIONS[workload](operations, final_reads, moments)
     # The final reads wait for copies that lag, so no write is too recent for them.
     kept = confirmed(check_durability(operations, 0, list(moments.values())), operations, final_reads)
+    if final_reads is not None:
+        kept = _compare_members(kept, operations, final_reads)
     return Contents(kept, refuted=_refuted(operations))
+
+
+def _compare_members(kept: Kept, operations: Sequence[Operation], final_reads: FinalReads) -> Kept:
+    """Accounts for the writes to registers or lists that only some members show in the end."""
+    reads_by_member: defaultdict[str, list[Operation]] = defaultdict(list)
+    for read in between(operations, final_reads.began_ns, 2**63):
+        if read.outcome == "ok" and not read.is_write:
+            reads_by_member[str(read.last_member)].append(read)
+    surviving = {value for read in last_answers(operations, final_reads) for value in _seen(read)}
+    skipped = {}
+    for member, reads in reads_by_member.items():
+        if writes := _find_skipped(operations, reads, surviving, final_reads):
+            skipped[member] = writes
+    # A write that some member still has is not lost, even if a stale member happened to answer last.
+    covered = [missed for missed in kept.covered if surviving.isdisjoint(_written(missed.write))]
+    return kept._replace(skipped=skipped, covered=covered)
+
+
+def _find_skipped(
+    operations: Sequence[Operation], reads: Sequence[Operation], surviving: set[Any], final_reads: FinalReads
+) -> list[Operation]:
+    """Returns the surviving writes that one member's final reads skip; none if it may merely lag."""
+    last_reads: dict[str | None, Operation] = {}
+    changed_ns = 0
+    for read in reads:
+        if read.key not in last_reads or last_reads[read.key].result != read.result:
+            changed_ns = read.start
+        last_reads[read.key] = read
+    shown = {value for read in last_reads.values() for value in _seen(read)}
+    if surviving <= shown or not has_stopped_changing(changed_ns, reads[-1].start, final_reads):
+        return []
+    lacking: list[Operation] = []
+    latest_ns = 0
+    for key, _ in keys_of(operations):
+        for write in key.acknowledged:
+            if not shown.isdisjoint(_written(write)):
+                latest_ns = max(latest_ns, write.start)
+        last_read = last_reads.get(key.acknowledged[0].key) if key.acknowledged else None
+        if last_read is not None and last_read.start >= final_reads.last_part_ns:
+            lacking += key.gone(key.acknowledged, [last_read]).writes
+    return [
+        write for write in lacking if end_of(write) < latest_ns and not surviving.isdisjoint(_written(write))
+    ]
 
 
 def _refuted(operations: Iterable[Operation]) -> Operation | None:

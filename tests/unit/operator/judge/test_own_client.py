@@ -144,6 +144,42 @@ def test_a_replica_that_may_merely_lag_does_not_fail(
     assert ("store-1" in record.message) == (result == "unknown")
 
 
+@pytest.mark.parametrize("workload", ["register", "list-append"])
+@pytest.mark.parametrize(
+    ("reads", "result"),
+    [
+        pytest.param({21: HOLE, 45: HOLE}, "fail", id="diverged"),
+        pytest.param({21: HOLE, 41: HOLE, 45: ALL}, "pass", id="repaired late"),
+        pytest.param({21: [1, 2], 45: [1, 2]}, "pass", id="no later write"),
+        pytest.param({21: HOLE, 45: [*HOLE, 4]}, "pass", id="still filling the gap"),
+        pytest.param({41: HOLE, 49: HOLE}, "pass", id="only just back"),
+    ],
+)
+def test_a_replica_of_registers_or_lists_fails_only_if_it_has_diverged(tmp_path, workload, reads, result):
+    sample = Sample(record_of(workload, [KEPT]))
+
+    def record(member: str, at_ns: int, f: str, key: str, value: str | None) -> None:
+        if workload == "register":
+            _operation(sample, member, at_ns, f, key, value if f == "write" else None, value)
+            return
+        if f == "write":
+            _operation(sample, member, at_ns, "txn", key, [["append", key, value]], [["append", key, value]])
+        else:
+            _operation(sample, member, at_ns, f, key, None, [["r", key, [value] if value else []]])
+        sample.history[-2].model = workload
+
+    for value in ALL:
+        record("a", value * S, "write", f"k{value}", str(value))
+    for second, shown in reads.items():
+        for value in ALL:
+            at_ns = second * S + 2 * value * MS
+            record("a", at_ns, "read", f"k{value}", str(value))
+            record("store-1", at_ns + MS, "read", f"k{value}", str(value) if value in shown else None)
+    kept = check(_judged(_ended(sample), tmp_path), KEPT)
+    assert kept.result == result
+    assert ("store-1 is missing 5 acknowledged writes" in kept.message) == (result == "fail")
+
+
 def test_a_run_in_which_nothing_happened_still_has_a_headline(tmp_path):
     made = _ended(_run("set", [("a", 21, ALL), ("a", 45, ALL)]))
     made.record = msgspec.structs.replace(made.record, faults=())
