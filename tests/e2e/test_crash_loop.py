@@ -92,11 +92,14 @@ def test_a_store_s_replica_that_crashes_for_good_is_named(world_lab: Lab, tmp_pa
     )
     service["spec"] |= {"clusterIP": "None", "publishNotReadyAddresses": True}
     kill = fault("ProcessFault", target={"members": ["cache-1"]}, action="kill")
-    spec = of_store([], {"mix": {"read": 20, "write": 0, "append": 80}}, kill) | {"settle": "10s"}
+    spec = of_store([], {"mix": {"read": 20, "write": 0, "append": 80}}, kill) | {
+        "settle": "10s",
+        "timeout": "90s",
+    }
     scenario = yaml.safe_load(SCENARIO) | {"spec": spec}
     code, verdict = run(world_lab, tmp_path, "t-dead-replica", scenario, pods, service)
     said = (tmp_path / "out.log").read_text()
-    assert code == 0, said  # It expects only that no write is lost.
+    assert (code, verdict["doubts"]) == (2, ["memberNotServing"]), said
     note = "cache-1 was not Ready again at the end: its container redis had exited with code 1"
     assert note in " ".join(said.split())
     assert_story_is_true(tmp_path / "out", verdict)

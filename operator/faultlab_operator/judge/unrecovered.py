@@ -19,7 +19,7 @@ def select_required(
     A scenario that expects an anomaly means to break its store, and a member is right to refuse to run on
     corrupted data.
     """
-    if any(entry.anomaly for entry in expect):
+    if any(entry.anomaly and not entry.forbidden for entry in expect):
         return {}
     return {member: problem for member, problem in problems.items() if member not in corrupted}
 

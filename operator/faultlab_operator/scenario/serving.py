@@ -5,7 +5,6 @@ load sends it. Readiness alone is not enough: a pod without a probe is Ready whe
 The time before the first fault shows what is normal, such as unready standbys and followers that refuse.
 """
 
-import re
 from collections.abc import Collection, Mapping
 from datetime import datetime
 from typing import Final
@@ -19,8 +18,8 @@ from faultlab_operator.scenario.world import FaultSeen
 
 MAX_FAILING_NS: Final = NS_PER_S
 """A member whose operations have all failed for longer than this has stopped serving."""
-_ERROR_KIND: Final = re.compile(r"\S*(?: [A-Za-z]+[:,]?(?!\S)){0,3}")
-"""The first words of an error, up to any address or number, which may change with the leader."""
+MAX_ERROR_KINDS: Final = 32
+MAX_ERROR_WORDS: Final = 12
 
 
 class ServingMonitor:
@@ -31,7 +30,8 @@ class ServingMonitor:
         self._outcomes: Mapping[str, MemberOutcomes] = {}
         self._was_ready: dict[str, bool] = {}
         self._was_reachable: dict[str, bool] = {}
-        self._normal_errors: set[str] = set()
+        self._refusals: dict[str, set[str]] = {}
+        """The kinds of error of each member that refused most operations before the first fault."""
         self._healed_faults = 0
         self._healed_at: datetime | None = None
         self._healed_ns = 0
@@ -84,11 +84,11 @@ class ServingMonitor:
         for name, view in self._views.items():
             self._was_ready[name] = self._was_ready.get(name, False) or _is_ready(view)
             self._was_reachable[name] = self._was_reachable.get(name, False) or view.reachable
-        self._normal_errors = {
-            _classify_error(outcomes.error)
-            for outcomes in self._outcomes.values()
-            if outcomes.failed > outcomes.served
-        }
+        for name, outcomes in self._outcomes.items():
+            if outcomes.failed <= outcomes.served:
+                self._refusals.pop(name, None)
+            elif len(kinds := self._refusals.setdefault(name, set())) < MAX_ERROR_KINDS:
+                kinds.add(_classify_error(outcomes.error))
 
     def _describe_failure(self, member: str) -> str:
         outcomes = self._outcomes.get(member)
@@ -97,7 +97,7 @@ class ServingMonitor:
         if outcomes.failed_ns <= self._healed_ns:
             return "it has completed no operation since the heal"
         # A follower may refuse, but only if there is a leader that serves.
-        is_refusal = _classify_error(outcomes.error) in self._normal_errors
+        is_refusal = any(_classify_error(outcomes.error) in kinds for kinds in self._refusals.values())
         if is_refusal and any(self._is_serving(other) for other in self._outcomes.values()):
             return ""
         return f"its operations fail with {outcomes.error}"
@@ -111,5 +111,6 @@ def _is_ready(view: MemberView) -> bool:
 
 
 def _classify_error(error: str) -> str:
-    match = _ERROR_KIND.match(error)
-    return match[0] if match else error
+    """Returns an error's first words, without the addresses and numbers that change with the leader."""
+    words = [word for word in error.split() if word.rstrip(":,.").replace("_", "").isalpha()]
+    return " ".join(words[:MAX_ERROR_WORDS])

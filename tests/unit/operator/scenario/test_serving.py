@@ -18,8 +18,10 @@ from faultlab_operator.common.times import NS_PER_S, format_time
 from faultlab_operator.scenario.reconciler import ScenarioReconciler
 from faultlab_operator.scenario.serving import ServingMonitor
 
+from tests.e2e.recount import rules
+from tests.e2e.recount.files import Run
 from tests.unit.operator.idle_time import skip_idle_time
-from tests.unit.operator.judge.short_run import recounted, short_run
+from tests.unit.operator.judge.short_run import judged, short_run
 from tests.unit.operator.scenario.simulated_world import EPOCH, SimulatedWorld, spec
 from tests.unit.operator.scenario.surroundings import LEADS, JudgeHere, Lab, events_of, run
 from tests.unit.operator.scenario.test_nemesis import healed
@@ -30,7 +32,8 @@ READY = MemberView("", True, LEADS)
 UNREADY = MemberView("", True, msgspec.structs.replace(LEADS, ready=False))
 DOWN = MemberView("", False, LEADS)
 ALL_SERVE = {"a": None, "b": None}
-A_LEADS = {"a": None, "b": "OSError: try db-0"}
+RAISED = "OSError in add (client.py, line 8)"
+A_LEADS = {"a": None, "b": f"{RAISED}: try db-0"}
 
 
 class Store:
@@ -70,8 +73,8 @@ class Store:
         pytest.param(ALL_SERVE, ALL_SERVE, [], id="healthy"),
         pytest.param(ALL_SERVE, A_LEADS, ["b"], id="refusal that is new"),
         pytest.param(A_LEADS, A_LEADS, [], id="follower refuses"),
-        pytest.param(A_LEADS, {"a": "OSError: try db-1", "b": None}, [], id="failover"),
-        pytest.param(A_LEADS, {"a": "OSError: timed out", "b": None}, ["a"], id="old leader hangs"),
+        pytest.param(A_LEADS, {"a": f"{RAISED}: try db-1", "b": None}, [], id="failover"),
+        pytest.param(A_LEADS, {"a": f"{RAISED}: timed out", "b": None}, ["a"], id="old leader hangs"),
         pytest.param(A_LEADS, dict.fromkeys("ab", A_LEADS["b"]), ["a", "b"], id="no leader"),
         pytest.param({"a": None}, {"b": None}, [], id="clients follow the leader"),
     ],
@@ -157,7 +160,8 @@ def test_settling_lasts_until_all_members_serve(serves_after_s, settles_s) -> No
     [
         ({"check": "linearizable"}, (), True),
         ({"check": "linearizable"}, ("demo-1",), False),
-        ({"anomaly": "staleReads"}, (), False),
+        ({"anomaly": "staleRead"}, (), False),
+        ({"anomaly": "staleRead", "forbidden": True}, (), True),
     ],
 )
 def test_the_member_is_named_and_excused_only_if_damage_was_intended(
@@ -166,8 +170,9 @@ def test_the_member_is_named_and_excused_only_if_damage_was_intended(
     sample = short_run()
     sample.change(not_serving={"demo-1": "error 5"}, corrupted=corrupted)
     sample.change(spec={**sample.record.spec, "expect": [expect]})
-    verdict = recounted(sample, tmp_path)
-    assert (verdict.verdict == "Inconclusive") == is_required
+    verdict = judged(sample, tmp_path)
+    assert ("memberNotServing" in verdict.doubts) == is_required
+    assert not any(rules.problems(Run(tmp_path, ()), note) for note in verdict.notes if "demo-1" in note)
     assert any("demo-1 (error 5)" in text for text in (verdict.reasons if is_required else verdict.notes))
 
 
