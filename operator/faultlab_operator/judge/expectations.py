@@ -10,6 +10,7 @@ import msgspec
 
 from faultlab.contract.lesson import Damage
 from faultlab.contract.run import CheckRecord
+from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.checks.contents import unless_the_client_is_suspect
 from faultlab_operator.judge.checks.general import CHECKS, Findings, own_checks
 from faultlab_operator.judge.declared import ANOMALIES, NUMBERS, check_of_anomaly, declaration
@@ -68,7 +69,13 @@ def _run_check(entry: ExpectEntry, findings: Findings) -> CheckRecord | None:
         assert found is not None, "an invariant is listed only if some system has it"
         return found
     if name in findings.measured.numbers:
-        return _number_at_most(entry, findings.measured.numbers[name])
+        found = _number_at_most(entry, findings.measured.numbers[name])
+        operations = findings.measured.run.operations
+        if found.result == "fail" and operations and name in NUMBERS and NUMBERS[name].by.is_timed:
+            under_load = [Window(operations[0].start, operations[-1].start)]
+            if findings.starvation.disturbs(under_load):
+                return findings.starvation.excuse(found, under_load, "under load")
+        return found
     return None
 
 

@@ -9,7 +9,7 @@ from faultlab.contract.run import CheckRecord, FaultRecord, TableRecord
 from faultlab_operator.common.formatting import seconds
 from faultlab_operator.common.workloads import MAX_NAMED
 from faultlab_operator.judge.availability import Window
-from faultlab_operator.judge.steady.machine import ADVICE, Machines
+from faultlab_operator.judge.starvation import MAX_BUSY_SHARE, Starvation
 from faultlab_operator.judge.windows import history_ns
 from faultlab_operator.runs.record import RunRecord
 
@@ -42,13 +42,13 @@ def unrecovered(record: RunRecord) -> list[FaultRecord]:
     return [fault for fault in record.faults if never_recovered(record, fault)]
 
 
-def check_successors(name: str, record: RunRecord, machines: Machines) -> CheckRecord | None:
+def check_successors(name: str, record: RunRecord, starvation: Starvation) -> CheckRecord | None:
     """The result of `recovered` if a successor never became Ready, however well the other pods served."""
-    results = [_unready(name, record, fault, machines) for fault in unrecovered(record)]
+    results = [_unready(name, record, fault, starvation) for fault in unrecovered(record)]
     return min(results, key=lambda result: result.result != "fail", default=None)
 
 
-def _unready(name: str, record: RunRecord, fault: FaultRecord, machines: Machines) -> CheckRecord:
+def _unready(name: str, record: RunRecord, fault: FaultRecord, starvation: Starvation) -> CheckRecord:
     assert fault.replacement is not None
     assert fault.onset is not None
     assert fault.healed_at is not None
@@ -56,12 +56,15 @@ def _unready(name: str, record: RunRecord, fault: FaultRecord, machines: Machine
     clause = describe_unready(unready)
     message = f"{clause}; {fault.name} allows {fault.spec['duration']}"
     window = Window(history_ns(record, fault.onset), history_ns(record, fault.healed_at))
-    if BROKEN.isdisjoint(each.reason for each in unready) and machines.disturbed([window]):
-        busy = machines.describe([window], "during the fault")
-        return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {busy}: {ADVICE}", busy_machine=True)
-    return CheckRecord(
-        name, "fail", 0, 0.0, message, damage=Damage(len(unready), "count", clause, (window.start_ns,))
-    )
+    damage = Damage(len(unready), "count", clause, (window.start_ns,))
+    failed = CheckRecord(name, "fail", 0, 0.0, message, damage=damage)
+    # In a rollout, the earlier successors' slow starts use up the time of the last one.
+    pods = {workload.pod for workload in unready} | {pod.name for pod in fault.replacement.successors}
+    delay_ns = starvation.pod_delay_ns(pods, window, assume_cpu_bound=True)
+    is_broken = any(workload.reason in BROKEN for workload in unready)
+    if is_broken or delay_ns <= MAX_BUSY_SHARE * window.length_ns:
+        return failed
+    return starvation.excuse(failed, [window], "during the fault")
 
 
 def describe_unready(unready: Sequence[UnreadyWorkload]) -> str:

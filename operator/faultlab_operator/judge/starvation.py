@@ -1,51 +1,209 @@
-"""Estimates how much of a store's outage a busy machine can have caused. Pure.
+"""Measures when programs outside a run starved its pods or its load of CPU, and by how much. Pure.
 
-A lack of CPU does not stretch a timer. It delays each step that follows one, by the time that the process
-waits for a CPU. So the machine can explain only a limited excess, and a store that is slower still fails.
+Every check of a time or a rate asks this one measurement whether the machine explains a broken bound. The
+answers are upper limits, so they may turn a Fail into Inconclusive, but never into a Pass.
 """
 
-from collections.abc import Sequence
+from bisect import bisect_right
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import pairwise
+from statistics import median
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from faultlab.contract.load import LoadChange
-from faultlab.contract.run import CheckRecord
+from faultlab.contract.run import CheckRecord, PeriodCpu
 from faultlab_operator.common.formatting import duration
-from faultlab_operator.common.times import NS_PER_MS
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, wall_ns
 from faultlab_operator.judge import doubts
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.doubts import Reason
-from faultlab_operator.judge.steady.machine import Machines
+from faultlab_operator.runs.record import MachineCpu, RunRecord
 
+MIN_PRESSURE_RISE: Final = 0.1
+MIN_OUTSIDE_RISE_CORES: Final = 0.5
+HIGH_PRESSURE: Final = 0.3
+"""At this CPU pressure a machine can count as busy without a rise, because it was busy from the start."""
+MAX_BUSY_SHARE: Final = 0.25
+"""A figure over a period that was busy for more of its time is not the system's own."""
 MAX_SCHEDULING_STEPS: Final = 100
-"""How often the end of an outage may wait for a CPU: about five exchanges (pre-vote, vote, first entry, the
-client's retry, its commit) of up to twenty timeslices each."""
+"""How often one request or failover may wait for a CPU: about five exchanges of twenty timeslices each."""
+MAX_SLOWDOWN: Final = 10
+"""How many times its usual latency a request may lose on top of that, since heavier work waits more often."""
+DEFAULT_SCHEDULING_DELAY_MS: Final = 10.0
+"""Assumed on a busy machine without `schedstat` readings."""
+SAMPLING_MARGIN_NS: Final = 3 * NS_PER_S
+"""The first and last readings also stand for this much time, since sampling starts late and ends early."""
 
 
-class Starvation(NamedTuple):
-    delay_ms: float
-    """The most that the machine can have added to the outage; 0 on a quiet machine."""
-    cause: str
-    """A clause about what was measured."""
+class _Interval(NamedTuple):
+    """The time between two readings of one machine."""
+
+    window: Window
+    pressure: float
+    own_cores: float
+    outside_cores: float
+    scheduling_delay_ms: float
+    waiting_share: float
+    """The largest share of the interval in which some pod can have waited for a CPU."""
+    cpu_bound_pods: tuple[str, ...] | None
 
 
-def measure_starvation(outage: Window, machines: Machines, changes: Sequence[LoadChange]) -> Starvation:
-    """Adds up the waits for a CPU while other programs kept the machine busy, and the load's own stalls."""
-    causes = []
-    step_ms = machines.scheduling_delay_ms(outage)
-    waited_ms = min(MAX_SCHEDULING_STEPS * step_ms, machines.busy_ns([outage]) / NS_PER_MS)
-    if waited_ms:
-        causes.append(f"other programs made the pods wait {step_ms:.1f} ms for each turn on a CPU")
-    stalled_ns = sum(
-        outage.overlap_ns(Window(change.time_ns, change.time_ns + change.lasted_ns))
-        for change in changes
-        if change.blocker is None
-    )
-    if stalled_ns:
-        causes.append(f"the load did not run for {duration(stalled_ns)}")
-    return Starvation(waited_ms + stalled_ns / NS_PER_MS, " and ".join(causes))
+class Starvation:
+    """A run's lack of CPU, on the history's clock. Of several machines, the worst one counts."""
+
+    def __init__(self, record: RunRecord, changes: Sequence[LoadChange] = ()) -> None:
+        self._machines: list[list[_Interval]] = []
+        self._busy: list[list[_Interval]] = []
+        if record.load_started_at is not None:
+            zero_ns = wall_ns(record.load_started_at)
+            onsets = [wall_ns(fault.onset) - zero_ns for fault in record.faults if fault.onset]
+            for machine in record.cpu:
+                intervals = list(_read_intervals(machine, zero_ns))
+                self._machines.append(intervals)
+                self._busy.append(list(_select_busy(intervals, machine.cores, min(onsets, default=None))))
+        self._load_stalls = [
+            Window(change.time_ns, change.time_ns + change.lasted_ns)
+            for change in changes
+            if change.lasted_ns and change.blocker is None
+        ]
+
+    @property
+    def occurred(self) -> bool:
+        """Whether the run was starved at any time."""
+        return any(self._busy) or bool(self._load_stalls)
+
+    def busy_ns(self, windows: Sequence[Window]) -> int:
+        """Returns for how long other programs kept a machine busy in the windows."""
+        return max((sum(ns for ns, _ in _overlap(busy, windows)) for busy in self._busy), default=0)
+
+    def disturbs(self, windows: Sequence[Window]) -> bool:
+        """Returns whether a machine was busy for so long that a figure over the windows is unreliable."""
+        return self.busy_ns(windows) > MAX_BUSY_SHARE * sum(window.length_ns for window in windows)
+
+    def lost_ns(self, window: Window) -> int:
+        """Returns the most time that any work can have lost in the window."""
+        waited_ns = max((_sum_waits_ns(busy, window) for busy in self._busy), default=0)
+        return min(waited_ns + self._stalled_ns([window]), window.length_ns)
+
+    def delay_ns(self, window: Window, usual_ns: int = 0) -> int:
+        """Returns the most time that one request or failover can have lost in the window.
+
+        A lack of CPU does not stretch a timer or a hang. It delays only the steps of real work, so the result
+        does not grow with the window. `usual_ns` is how long that work normally takes.
+        """
+        steps_ms = [
+            sum(ns * interval.scheduling_delay_ms for ns, interval in parts) / sum(ns for ns, _ in parts)
+            for busy in self._busy
+            if (parts := list(_overlap(busy, [window])))
+        ]
+        limit_ns = MAX_SCHEDULING_STEPS * max(steps_ms, default=0) * NS_PER_MS + MAX_SLOWDOWN * usual_ns
+        return min(self.lost_ns(window), round(limit_ns) + self._stalled_ns([window]))
+
+    def pod_delay_ns(self, pods: Collection[str], window: Window, *, assume_cpu_bound: bool = False) -> int:
+        """Returns the most time that these pods lost while they were CPU-bound, as during a start.
+
+        `assume_cpu_bound` applies to readings that say nothing about single pods.
+        """
+
+        def is_cpu_bound(interval: _Interval) -> bool:
+            known = interval.cpu_bound_pods
+            return any(assume_cpu_bound if known is None else pod in known for pod in pods)
+
+        waits_ns = (_sum_waits_ns(list(filter(is_cpu_bound, busy)), window) for busy in self._busy)
+        return max(waits_ns, default=0)
+
+    def summarize(self, name: str, windows: Sequence[Window]) -> PeriodCpu | None:
+        """Returns the means of the machine with the highest pressure; None without readings in that time."""
+        means = [mean for intervals in self._machines if (mean := _average(intervals, windows))]
+        if not means:
+            return None
+        pressure, own, outside = (round(value, 3) for value in max(means))
+        return PeriodCpu(name, pressure, own, outside, self.busy_ns(windows) / NS_PER_S)
+
+    def describe(self, windows: Sequence[Window], when: str) -> str:
+        """Returns a clause that names the machine, with advice. `when` is such as "after the fault"."""
+        busy_ns, stalled_ns = self.busy_ns(windows), self._stalled_ns(windows)
+        text = f"processes outside the run kept the machine busy for {duration(busy_ns)} {when}"
+        if stalled_ns > busy_ns:
+            text = f"the machine did not let the load run for {duration(stalled_ns)} {when}"
+        elif mean := self.summarize("", windows):
+            text += f" (CPU pressure {mean.pressure:.0%}; they used {mean.outside_cores:.1f} cores)"
+        return f"{text}: close what else runs on the machine, and run it again"
+
+    def excuse(self, check: CheckRecord, windows: Sequence[Window], when: str) -> CheckRecord:
+        """Returns the check as undecided, with the machine as the reason."""
+        message = f"{check.message}; but {self.describe(windows, when)}"
+        return replace(check, result="unknown", message=message, damage=None, busy_machine=True)
+
+    def _stalled_ns(self, windows: Sequence[Window]) -> int:
+        return sum(stall.overlap_ns(window) for stall in self._load_stalls for window in windows)
 
 
 def busy_machine_doubts(checks: Sequence[CheckRecord]) -> list[Reason]:
     """Returns a doubt for each check that a busy machine left undecided."""
     undecided = (check for check in checks if check.busy_machine)
     return [doubts.MACHINE_BUSY.about(check=check.name, message=check.message) for check in undecided]
+
+
+def _read_intervals(machine: MachineCpu, zero_ns: int) -> Iterator[_Interval]:
+    for first, last in pairwise(machine.readings):
+        if (length_s := (last.time_ns - first.time_ns) / NS_PER_S) <= 0:
+            continue
+        start_ns = first.time_ns - (SAMPLING_MARGIN_NS if first is machine.readings[0] else 0)
+        end_ns = last.time_ns + (SAMPLING_MARGIN_NS if last is machine.readings[-1] else 0)
+        pressure = (last.waiting_s - first.waiting_s) / length_s
+        yield _Interval(
+            Window(start_ns - zero_ns, end_ns - zero_ns),
+            pressure,
+            (last.own_s - first.own_s) / length_s,
+            (last.outside_s - first.outside_s) / length_s,
+            last.scheduling_delay_ms or DEFAULT_SCHEDULING_DELAY_MS,
+            pressure if last.queued_share is None else min(pressure, last.queued_share),
+            last.cpu_bound_pods,
+        )
+
+
+def _select_busy(intervals: Sequence[_Interval], cores: int, onset_ns: int | None) -> Iterator[_Interval]:
+    """Yields the intervals in which other programs caused the pressure. A spinning pod makes its own."""
+    before = [interval for interval in intervals if onset_ns is None or interval.window.end_ns <= onset_ns]
+    usual_pressure = median([interval.pressure for interval in before] or [0.0])
+    usual_own = median([interval.own_cores for interval in before] or [0.0])
+    usual_outside = median([interval.outside_cores for interval in before] or [0.0])
+    was_busy = False
+    for interval in intervals:
+        own, outside = interval.own_cores, interval.outside_cores
+        others_rose = outside - usual_outside >= max(MIN_OUTSIDE_RISE_CORES, own - usual_own)
+        became_busy = others_rose and interval.pressure - usual_pressure >= MIN_PRESSURE_RISE
+        is_busy = became_busy or (interval.pressure >= HIGH_PRESSURE and outside >= max(own, cores / 4))
+        if is_busy or was_busy:  # Queues take a moment to drain.
+            yield interval
+        was_busy = is_busy
+
+
+def _overlap(intervals: Sequence[_Interval], windows: Iterable[Window]) -> Iterator[tuple[int, _Interval]]:
+    """Yields the length of each overlap of an interval and a window, with the interval."""
+    for window in windows:
+        first = bisect_right(intervals, window.start_ns, key=lambda interval: interval.window.end_ns)
+        for index in range(first, len(intervals)):
+            if not (overlap_ns := intervals[index].window.overlap_ns(window)):
+                break
+            yield overlap_ns, intervals[index]
+
+
+def _sum_waits_ns(intervals: Sequence[_Interval], window: Window) -> int:
+    """Returns the longest possible wait in the window: all waiting of an interval may have fallen into it."""
+    parts = _overlap(intervals, [window])
+    return sum(min(ns, round(interval.waiting_share * interval.window.length_ns)) for ns, interval in parts)
+
+
+def _average(intervals: Sequence[_Interval], windows: Sequence[Window]) -> tuple[float, float, float] | None:
+    """Returns the mean pressure, the run's cores and those of others."""
+    total_ns, pressure, own, outside = 0, 0.0, 0.0, 0.0
+    for overlap_ns, interval in _overlap(intervals, windows):
+        total_ns += overlap_ns
+        pressure += overlap_ns * interval.pressure
+        own += overlap_ns * interval.own_cores
+        outside += overlap_ns * interval.outside_cores
+    return (pressure / total_ns, own / total_ns, outside / total_ns) if total_ns else None

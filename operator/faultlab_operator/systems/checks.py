@@ -105,6 +105,8 @@ class Measure(NamedTuple):
     """Pure."""
     of_load: bool = True
     """Whether it needs a load."""
+    is_timed: bool = False
+    """Whether the number depends on how fast the members run, so that a busy machine can spoil it."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -10,8 +10,8 @@ from faultlab.checker.consistency import CONSISTENCY_MODELS
 from faultlab.contract.lesson import Damage, Figure
 from faultlab.contract.run import CheckRecord
 from faultlab_operator.common.formatting import duration, in_term, milliseconds
-from faultlab_operator.common.times import NS_PER_MS, wall_ns
-from faultlab_operator.judge.availability import Measure
+from faultlab_operator.common.times import NS_PER_MS, NS_PER_S, wall_ns
+from faultlab_operator.judge.availability import Measure, Window
 from faultlab_operator.judge.causality.check import WALL_CLOCK_ORDER, WALL_CLOCKS_MISLEAD, EventOrders
 from faultlab_operator.judge.checks.consistency import run_consistency_check
 from faultlab_operator.judge.checks.contents import CONTENT_CHECKS, run_content_check
@@ -26,12 +26,10 @@ from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.linearizability import Checker, HistoryChecks
 from faultlab_operator.judge.measurements import Measurements
 from faultlab_operator.judge.measures import MEASURES
-from faultlab_operator.judge.starvation import measure_starvation
 from faultlab_operator.judge.steady.amplification import check_amplification
 from faultlab_operator.judge.steady.audits import all_audits
 from faultlab_operator.judge.steady.catalog import AMPLIFICATION, AUDIT, OF_PODS, STEADY
 from faultlab_operator.judge.steady.checks import SteadyState
-from faultlab_operator.judge.steady.machine import ADVICE
 from faultlab_operator.judge.steady.pod_checks import check_pods
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.errors import SpecError
@@ -40,6 +38,9 @@ from faultlab_operator.runs.scenario_spec import ExpectEntry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Check, OfHistory
 from faultlab_operator.systems.damage import counted_damage, onsets
+
+MIN_ELECTION_DELAY_NS: Final = 300 * NS_PER_MS
+"""A heartbeat that the machine delays by this much can start an election."""
 
 
 class Findings:
@@ -61,7 +62,8 @@ class Findings:
         self.audits = audits
         self.history = HistoryChecks(run.history, run.record.weak_reads, checker, deadline, measured.gap_ns)
         self.invariants = check_invariants(run.record, run.events, run.history, self.history.check_part)
-        self.figures = FigureChecks(run)
+        self.starvation = steady_state.starvation
+        self.figures = FigureChecks(run, self.starvation)
         self.orders = EventOrders(lambda: [own for _, _, own in system_runs(run, measured.faults)])
 
 
@@ -118,7 +120,7 @@ def _figure(entry: ExpectEntry, findings: Findings) -> CheckRecord:
 
 
 def _of_pods(entry: ExpectEntry, findings: Findings) -> CheckRecord:
-    return check_pods(entry, findings.measured.record, findings.steady_state.timeline)
+    return check_pods(entry, findings.measured.record, findings.steady_state.timeline, findings.starvation)
 
 
 def _amplification(entry: ExpectEntry, findings: Findings) -> CheckRecord:
@@ -126,7 +128,7 @@ def _amplification(entry: ExpectEntry, findings: Findings) -> CheckRecord:
 
 
 def _check_leaks(entry: ExpectEntry, findings: Findings) -> CheckRecord:
-    return check_leaks(entry, findings.measured.run, findings.steady_state.machines)
+    return check_leaks(entry, findings.measured.run, findings.starvation)
 
 
 def _leader_changed(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
@@ -158,7 +160,7 @@ def _deposed_target(record: RunRecord, leader: str) -> str | None:
     return first.leader if first.leader in targets and leader not in targets else None
 
 
-def _leader_unchanged(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
+def _leader_unchanged(entry: ExpectEntry, findings: Findings) -> CheckRecord:
     elections, injected_ns = findings.measured.elections, findings.measured.injected_ns
     before = elections.leader_before(injected_ns)
     if injected_ns is None or before is None:
@@ -171,7 +173,12 @@ def _leader_unchanged(_entry: ExpectEntry, findings: Findings) -> CheckRecord:
     message = f"{later[0].subject} was elected{in_term(later[0].term)} after the fault began"
     times_ns = (event.time_ns for event in later)
     damage = counted_damage(len(later), "new election was needed", "new elections were needed", times_ns)
-    return CheckRecord("leaderUnchanged", "fail", len(later), 0.0, message, damage=damage, figures=figures)
+    failed = CheckRecord("leaderUnchanged", "fail", len(later), 0.0, message, damage=damage, figures=figures)
+    windows = [Window((event.time_ns or 0) - NS_PER_S, event.time_ns or 0) for event in later]
+    is_expected = entry.anomaly and not entry.forbidden
+    if is_expected or min(map(findings.starvation.delay_ns, windows)) < MIN_ELECTION_DELAY_NS:
+        return failed
+    return findings.starvation.excuse(failed, windows[:1], "just before that")
 
 
 def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
@@ -199,22 +206,14 @@ def _at_most(entry: ExpectEntry, findings: Findings) -> CheckRecord:
         compared = f"between {length_ms:,.0f} and {measure.at_most_ms:,.0f} ms; {expected}"
     else:
         return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {measure.reason}")
-    if excuse := _blame_machine(measure, length_ms - limit.ms, findings):
-        return CheckRecord(name, "unknown", 0, 0.0, f"{compared}; but {excuse}: {ADVICE}", busy_machine=True)
+    if (outage := measure.outage) is not None:
+        delay_ms = findings.starvation.delay_ns(outage) / NS_PER_MS
+        if delay_ms and length_ms - delay_ms <= limit.ms:
+            when = f"of the outage, which may have added {delay_ms:,.0f} ms"
+            return findings.starvation.excuse(CheckRecord(name, "fail", 0, 0.0, compared), [outage], when)
     if length_ms <= limit.ms:
         return CheckRecord(name, "unknown", 0, 0.0, f"{compared}; {measure.reason}")
     return CheckRecord(name, "fail", 0, 0.0, compared, damage=damage)
-
-
-def _blame_machine(measure: Measure, excess_ms: float, findings: Findings) -> str:
-    """Returns a clause about the machine if it can have added this much to the outage; otherwise empty."""
-    if measure.outage is None:
-        return ""
-    machines, changes = findings.steady_state.machines, findings.measured.load_changes
-    starvation = measure_starvation(measure.outage, machines, changes)
-    if not starvation.delay_ms or starvation.delay_ms < excess_ms:
-        return ""
-    return f"this machine may have added {starvation.delay_ms:,.0f} ms, because {starvation.cause}"
 
 
 def _too_long(words: str, length_ms: float, measure: Measure) -> Damage:

@@ -12,8 +12,8 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import FIGURES, Period, Unmeasurable
 from faultlab_operator.judge.figures.stated import Stated, fault_suffix
 from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.judge.steady.catalog import PERIODS
-from faultlab_operator.judge.steady.machine import ADVICE, Machines
 from faultlab_operator.judge.windows import history_ns, load_changes
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry
@@ -21,14 +21,15 @@ from faultlab_operator.systems.contract import ReportSection, Sentence
 
 MARGIN_NS: Final = 500 * NS_PER_MS
 """Left out at both ends of a period: injecting, healing and polling a member all take time."""
+_TIMED: Final = ("throughput", "latencyMs", "followerLag")
 _PHASES: Final = {"warmUp": "WarmUp", "settle": "Settle"}
 
 
 class FigureChecks:
     """Measures the figures that a run's expectations ask for."""
 
-    def __init__(self, run: RecordedRun) -> None:
-        self._run = run
+    def __init__(self, run: RecordedRun, starvation: Starvation) -> None:
+        self._run, self._starvation = run, starvation
         self._sentences: list[Sentence] = []
 
     def check(self, entry: ExpectEntry) -> CheckRecord:
@@ -46,9 +47,11 @@ class FigureChecks:
         ratio = f", {value:.2f} times the figure during {baseline}" if baseline else ""
         holds = float(entry.at_least or 0) <= value <= float(entry.at_most or "inf")
         message = f"{text}{ratio}; {describe_bounds(entry)} expected"
-        if not holds and (busy := self._busy_machine(entry)):
-            return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {busy}: {ADVICE}", busy_machine=True)
         record = CheckRecord(name, "pass" if holds else "fail", 0, 0.0, message)
+        for period in entry.periods if not holds and figure in _TIMED else ():
+            windows = [Window(*_limits(self._run, period))]
+            if value and self._starvation.disturbs(windows):
+                return self._starvation.excuse(record, windows, f"during {period}")
         record = stated.added_to(record, _limits(self._run, during)[:1])
         if not baseline:
             return record
@@ -59,17 +62,6 @@ class FigureChecks:
         """Returns a sentence for each figure checked so far. The first two make the headline."""
         sentences = tuple(dict.fromkeys(self._sentences))
         return ReportSection(timed=sentences, headline=tuple(each.text for each in sorted(sentences[:2])))
-
-    def _busy_machine(self, entry: ExpectEntry) -> str:
-        """A clause about others who may have spoilt a latency or a throughput; empty if there were none."""
-        if entry.check not in ("throughput", "latencyMs"):
-            return ""
-        machines = Machines(self._run.record)
-        for period in entry.periods:
-            windows = [Window(*_limits(self._run, period))]
-            if machines.disturbed(windows):
-                return machines.describe(windows, f"during {period}")
-        return ""
 
     def _measure(self, figure: str, during: str) -> tuple[float, str]:
         start_ns, end_ns = _limits(self._run, during)

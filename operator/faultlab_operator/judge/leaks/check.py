@@ -18,7 +18,7 @@ from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.leaks.declaration import NO_LEAKS
 from faultlab_operator.judge.leaks.growth import LEVEL_SAMPLES, TREND_SAMPLES, Growth, UsageComparison
 from faultlab_operator.judge.loaded_run import RecordedRun
-from faultlab_operator.judge.steady.machine import ADVICE, Machines
+from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.runs.resource_usage import ContainerUsage, Resource
 from faultlab_operator.runs.scenario_spec import ExpectEntry
 
@@ -28,7 +28,7 @@ MAX_PLATEAU_DRIFT: Final = 0.1
 """Usage has levelled off if it moved by at most this share of its growth in the final period."""
 
 
-def check_leaks(entry: ExpectEntry, run: RecordedRun, machines: Machines) -> CheckRecord:
+def check_leaks(entry: ExpectEntry, run: RecordedRun, starvation: Starvation) -> CheckRecord:
     """Evaluates an entry of `spec.expect`. Raises SpecError if it has a malformed value."""
     usage = run.resource_usage
     if not usage.containers:
@@ -53,7 +53,7 @@ def check_leaks(entry: ExpectEntry, run: RecordedRun, machines: Machines) -> Che
         for growth in comparison.compare(container):
             if growth.excess <= 0:
                 continue
-            if machines.disturbed([final_period]) and _may_be_backlog(growth, comparison, run, final_period):
+            if starvation.disturbs([final_period]) and _may_be_backlog(growth, comparison, run, final_period):
                 backlogs.append(_describe(growth))
             elif excuse := _explain_growth(growth, comparison):
                 problems.append(f"{_describe(growth)}, but {excuse}")
@@ -62,8 +62,8 @@ def check_leaks(entry: ExpectEntry, run: RecordedRun, machines: Machines) -> Che
     if leaks:
         return _report_leaks(leaks, comparison, zero_ns)
     if backlogs:
-        cause = machines.describe([final_period], "at the end")
-        return _unknown(f"{_join(backlogs)}; this may be a backlog, as {cause}: {ADVICE}", busy_machine=True)
+        cause = starvation.describe([final_period], "at the end")
+        return _unknown(f"{_join(backlogs)}; this may be a backlog, as {cause}", busy_machine=True)
     return _unknown(_join(problems)) if problems else _report_survivors(comparison)
 
 

@@ -203,7 +203,7 @@ def cpu_by_period(steady: SteadyState) -> tuple[PeriodCpu, ...]:
     found = []
     for name in PERIODS:
         with suppress(Unmeasurable):
-            found.append(steady.machines.figures(name, steady.timeline.period(name).windows))
+            found.append(steady.starvation.summarize(name, steady.timeline.period(name).windows))
     return tuple(filter(None, found))
 
 

@@ -4,10 +4,12 @@ A broken bound is held against the system only if nothing else explains it, such
 fault or a busy machine. These rules hold for any load. `service.py` adds those about a service's users.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
 from typing import ClassVar, Final, Literal
+
+from msgspec.structs import replace
 
 from faultlab.contract.lesson import Damage
 from faultlab.contract.load import LoadChange
@@ -19,10 +21,10 @@ from faultlab_operator.judge.figures.catalog import Unmeasurable
 from faultlab_operator.judge.figures.stated import Stated
 from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.replaced_pods import check_successors
+from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.judge.steady.bounds import LATENCIES, Bounds, Finding, measure, too_few
 from faultlab_operator.judge.steady.catalog import FEWEST, PERIODS, RECOVERED, STEADY, check_of
 from faultlab_operator.judge.steady.evidence import MAX_ROWS, evidence_of
-from faultlab_operator.judge.steady.machine import ADVICE, Machines
 from faultlab_operator.judge.steady.periods import Period, Timeline, in_words
 from faultlab_operator.judge.steady.recovery import (
     SHORTEST_HOLD_NS,
@@ -33,6 +35,7 @@ from faultlab_operator.judge.steady.recovery import (
 )
 from faultlab_operator.judge.steady.requests import Requests, printable
 from faultlab_operator.judge.steady.tally import Tally
+from faultlab_operator.judge.steady.unstarved import UnstarvedRequests
 from faultlab_operator.judge.windows import FaultWindow
 from faultlab_operator.resources.duration import Duration
 from faultlab_operator.runs.scenario_spec import ExpectEntry
@@ -45,6 +48,10 @@ IDLE_AFTER: Final = 0.05
 """The share of the users' time that may be idle once a service has recovered."""
 _BEFORE: Final = ("before", "warmUp")
 _OF_SPEED: Final = (*LATENCIES, "throughput")
+
+
+class _Starved(Unmeasurable):
+    """A busy machine spoilt the baseline."""
 
 
 class SteadyState:
@@ -69,7 +76,7 @@ class SteadyState:
         self._of_endpoints: dict[str, SteadyState] = {endpoint: self}
         self.timeline = Timeline(run, faults, changes)
         self.requests = self.REQUESTS(run.operations, run.record.scenario_spec, endpoint)
-        self.machines = Machines(run.record)
+        self.starvation = Starvation(run.record, changes)
 
     def handles(self, entry: ExpectEntry) -> bool:
         """A store's figures over `warmUp`, `settle` and `timeline.N` are left to `FigureChecks`."""
@@ -91,14 +98,15 @@ class SteadyState:
         figure, during, endpoint = check_of(entry), entry.during, entry.endpoint or ""
         name = f"{figure} of {printable(endpoint)}" if endpoint else figure
         name += f" during {during}" if during else ""
-        if figure == RECOVERED and (unready := check_successors(name, self._record, self.machines)):
+        if figure == RECOVERED and (unready := check_successors(name, self._record, self.starvation)):
             return unready
         try:
             state = self._of_endpoint(endpoint)
             record = state._recovered(name, entry) if figure == RECOVERED else state._bounded(name, entry)
         except Unmeasurable as error:
             cause = "the run was aborted" if self._record.aborted and during != "before" else error
-            return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {cause}")
+            is_busy = isinstance(cause, _Starved)
+            return CheckRecord(name, "unknown", 0, 0.0, f"cannot be stated: {cause}", busy_machine=is_busy)
         if record.result == "pass" and self._record.aborted and during not in _BEFORE:
             message = f"the run was aborted; until then {record.message}"
             return CheckRecord(name, "unknown", record.operations, 0.0, message)
@@ -109,6 +117,8 @@ class SteadyState:
         """Raises Unmeasurable."""
         before = self.tally("before")
         if before.failed > UNHEALTHY * before.total:
+            if self._tally_unstarved(before.period).failed <= UNHEALTHY * before.total:
+                raise _Starved(f"{counted(before.failed, 'request')} timed out while {self._starved_before}")
             raise Unmeasurable(self._unhealthy(measure("errorRate", before)[1]))
         if before.total < FEWEST:
             raise Unmeasurable(too_few(before.total, FEWEST, "before"))
@@ -128,10 +138,25 @@ class SteadyState:
     def _recovery(self, rest: Period) -> Recovery:
         return recovery(self.requests, rest, self.baseline)
 
+    @cached_property
+    def _usual_ns(self) -> int:
+        with suppress(Unmeasurable):
+            return self.tally("before").prompt_percentile_ns(UNDISTURBED_PERCENTILE) or 0
+        return 0
+
+    @cached_property
+    def _unstarved(self) -> UnstarvedRequests:
+        return UnstarvedRequests(self._run, self._endpoint, self.starvation, self._usual_ns)
+
+    def _tally_unstarved(self, period: Period) -> Tally:
+        gaps = Tally(period, self.requests.of(period)).gaps()
+        delay_ns = sum(self.starvation.delay_ns(gap, self._usual_ns) for gap in gaps)
+        lost_ns = min(delay_ns, sum(map(self.starvation.lost_ns, period.windows)))
+        return Tally(period, self._unstarved.of(period), lost_ns)
+
     @property
-    def _excusing_machines(self) -> Machines:
-        """The machines, with only those busy times that can explain a broken bound."""
-        return self.machines
+    def _starved_before(self) -> str:
+        return self.starvation.describe(self.timeline.period("before").windows, in_words("before"))
 
     @property
     def _already(self) -> str:
@@ -162,21 +187,23 @@ class SteadyState:
         during = entry.during or ""
         whole, bounds = self.tally(during), self._bounds(entry)
         tally, found = self._compare(whole, bounds, during)
-        if found.result == "pass" and (doubt := self._why_unproven(entry, bounds, tally.period)):
-            message, is_busy = f"{found.message}; but {doubt}", bool(self._disturbed_baseline(entry))
-            return CheckRecord(name, "unknown", tally.total, 0.0, message, busy_machine=is_busy)
-        if found.result != "fail":
-            record = CheckRecord(name, found.result, tally.total, 0.0, found.message)
-            return self._stated(record, check_of(entry), during, tally, found)
-        if excuse := self._excuse(entry, bounds, tally.period):
-            found = found._replace(result="unknown", message=f"{found.message}; but {excuse}")
-        elif (earlier := self._broken_before(entry)) is not None:
-            result: Literal["fail", "unknown"] = "fail" if during in _BEFORE else "unknown"
-            found, tally, during = earlier._replace(result=result), self.tally("before"), "before"
-        evidence = evidence_of(self.requests.of(tally.period), found.offends, self.timeline.faults)
-        record = CheckRecord(
-            name, found.result, tally.total, 0.0, found.message, evidence, busy_machine=bool(excuse)
-        )
+        record = CheckRecord(name, found.result, tally.total, 0.0, found.message)
+        if found.result == "pass" and entry.relative_to and check_of(entry) in _OF_SPEED:
+            # A slow service can look good beside a period in which the machine was slow.
+            windows = self.tally(entry.relative_to).period.windows
+            if self.starvation.disturbs(windows):
+                return self.starvation.excuse(record, windows, in_words(entry.relative_to))
+        if doubt := self._why_unproven(entry, bounds, tally.period, found):
+            return replace(record, result="unknown", message=f"{found.message}; but {doubt}")
+        if found.result == "fail":
+            if self._is_broken_by_machine(entry, whole.period, during):
+                record = self.starvation.excuse(record, tally.period.windows, in_words(during))
+            elif (earlier := self._broken_before(entry)) is not None:
+                result: Literal["fail", "unknown"] = "fail" if during in _BEFORE else "unknown"
+                found, tally, during = earlier, self.tally("before"), "before"
+                record = CheckRecord(name, result, tally.total, 0.0, found.message)
+            evidence = evidence_of(self.requests.of(tally.period), found.offends, self.timeline.faults)
+            record = replace(record, evidence=evidence)
         return self._stated(record, check_of(entry), during, tally, found)
 
     def _stated(
@@ -200,59 +227,21 @@ class SteadyState:
         """Returns the requests that decide a bound, and how they compare with it."""
         return tally, bounds.compare(tally, during)
 
-    def _why_unproven(self, entry: ExpectEntry, _bounds: Bounds, _period: Period) -> str:
-        """Returns why a bound that was kept proves nothing; empty if it does."""
-        return self._disturbed_baseline(entry)
+    def _why_unproven(self, _entry: ExpectEntry, _bounds: Bounds, _period: Period, _found: Finding) -> str:
+        """Returns why the load leaves a finding unproven; empty if it does not."""
+        return ""
 
     def _idle(self, _period: Period, _tolerated: float | None) -> str:
         """Returns a clause about users who sent too little. `client_coverage.py` does this for a store."""
         return ""
 
-    def _excuse(self, entry: ExpectEntry, bounds: Bounds, period: Period) -> str:
-        """What else than the service may have broken a bound by slowness; empty if nothing."""
-        figure, during, machines = check_of(entry), entry.during or "", self._excusing_machines
-        if not machines.busy_ns(period.windows):
-            return ""
-        if figure not in _OF_SPEED:
-            is_slowness = figure == "errorRate" and self._only_a_little_late(period)
-            return f"{machines.describe(period.windows, in_words(during))}: {ADVICE}" if is_slowness else ""
-        requests = self.requests.of(period)
-        if figure == "throughput":
-            calm = period._replace(windows=machines.calm(period.windows))
-            rest = Tally(calm, self.requests.of(calm)) if calm.windows else None
-            # Busy times are left in only where the endpoint was silent, so there may be nothing to compare.
-            if rest is not None and not rest.total and self.machines.busy_ns(calm.windows):
-                return ""
-        else:
-            # What failed was more than slow, whenever it came.
-            kept = (
-                one for one in requests if one.failed or not machines.was_busy(one.operation.due, one.end_ns)
-            )
-            rest = Tally(period, kept)
-        if rest is not None and bounds.compare(rest, during).result == "fail":
-            return ""
-        return f"{machines.describe(period.windows, in_words(during))}: {ADVICE}"
-
-    def _only_a_little_late(self, period: Period) -> bool:
-        """Whether all that failed got a good answer within twice the timeout, while the machine was busy."""
-        failed = [each for each in self.requests.of(period) if each.failed]
-        for each in failed:
-            was_answered = each.operation.outcome == "ok" and each.end_ns == each.operation.end
-            if not (was_answered and each.hung and each.latency_ns <= 2 * each.timeout.ns):
-                return False
-            if not self.machines.was_busy(each.operation.due, each.end_ns):
-                return False
-        return bool(failed)
-
-    def _disturbed_baseline(self, entry: ExpectEntry) -> str:
-        """A slow service can look good beside a period in which the machine was slow."""
-        other = entry.relative_to
-        if not other or check_of(entry) not in _OF_SPEED:
-            return ""
-        windows = self.tally(other).period.windows
-        if not self.machines.disturbed(windows):
-            return ""
-        return f"{self.machines.describe(windows, in_words(other))}: {ADVICE}"
+    def _is_broken_by_machine(self, entry: ExpectEntry, period: Period, during: str) -> bool:
+        """Returns whether a broken bound may have held without starvation, overall and in each fault."""
+        if not any(map(self.starvation.lost_ns, period.windows)):
+            return False
+        bounds = self._bounds(entry, self._unstarved)
+        parts = {period, *(period._replace(windows=(window,)) for window in period.windows if self.OF_USERS)}
+        return all(bounds.compare(self._tally_unstarved(part), during).result != "fail" for part in parts)
 
     def _broken_before(self, entry: ExpectEntry) -> Finding | None:
         """A fault is not to blame for a bound that the service did not keep without it."""
@@ -260,21 +249,22 @@ class SteadyState:
         healthy = STEADY[figure].by.healthy
         if entry.relative_to or not entry.bound(healthy) or not self._record.faults:
             return None
+        entry = entry.with_only(healthy)
         try:
-            found = self._bounds(entry.with_only(healthy)).compare(self.tally("before"), "before")
+            found = self._bounds(entry).compare(self.tally("before"), "before")
         except Unmeasurable:
             return None
-        if found.result != "fail":
+        if found.result != "fail" or self._is_broken_by_machine(entry, self.tally("before").period, "before"):
             return None
         if figure == "throughput":  # A closed loop may simply ask for less.
             return found._replace(message=f"the bound was not met before the fault either: {found.message}")
         return found._replace(message=self._unhealthy(found.message, found.limit_ns))
 
-    def _bounds(self, entry: ExpectEntry) -> Bounds:
+    def _bounds(self, entry: ExpectEntry, requests: Requests | None = None) -> Bounds:
         unit, before = self._unit(check_of(entry), entry.relative_to), None
         with suppress(Unmeasurable):
             before = self.tally("before")
-        return Bounds(entry, unit, self.requests, before, of_users=self.OF_USERS)
+        return Bounds(entry, unit, requests or self.requests, before, of_users=self.OF_USERS)
 
     def _unit(self, figure: str, baseline: str | None) -> float:
         """What the bounds are multiples of."""
@@ -291,7 +281,7 @@ class SteadyState:
     def _recovered(self, name: str, entry: ExpectEntry) -> CheckRecord:
         limit = Duration(entry.at_most or "")
         limit_ns, expected = limit.ms * NS_PER_MS, f"at most {limit.seconds:g} s expected"
-        worst, last = _slowest(self.recoveries), self.recoveries[-1]
+        worst, last = max(self.recoveries, key=lambda found: found.after_ns), self.recoveries[-1]
         if worst.after_ns > limit_ns:
             return self._not_recovered(name, expected, worst, limit_ns)
         if last.symptom and not last.lasted:
@@ -312,14 +302,11 @@ class SteadyState:
         if idle := self._idle(last.period._replace(windows=(due,)), IDLE_AFTER):
             raise Unmeasurable(f"after the fault, {idle}")
         before = self.tally("before")
-        if self.machines.disturbed(before.period.windows):
+        if self.starvation.disturbs(before.period.windows):
             # Slow requests before the fault would make slow ones after it look normal.
             strict = Baseline.of(before, constant_load=False, percentile=UNDISTURBED_PERCENTILE)
-            rests = (recovery(self.requests, each.period, strict) for each in self.recoveries)
-            if _slowest(rests).after_ns > limit_ns:
-                busy = self.machines.describe(before.period.windows, in_words("before"))
-                message = f"cannot be stated: the service's usual latency is not known, because {busy}"
-                return CheckRecord(name, "unknown", 0, 0.0, f"{message}: {ADVICE}", busy_machine=True)
+            if not self._recovers_within(limit_ns, strict):
+                raise _Starved(f"the service's usual latency is not known, because {self._starved_before}")
         shown = worst if worst.lasted else last
         return CheckRecord(
             name, "pass", 0, 0.0, f"{describe_recovery(shown)}; {expected}", held=_recovery_time(shown)
@@ -330,27 +317,38 @@ class SteadyState:
         due_ns, baseline = worst.period.windows[0].start_ns + limit_ns, self.baseline
         late = (each for each in requests_after(self.requests, worst.period) if each.end_ns > due_ns)
         evidence = evidence_of(late, lambda each: each.failed or baseline.is_slow(each), self.timeline.faults)
-        if self.machines.busy:
-            was_busy = self._excusing_machines.was_busy
-            rests = (recovery(self.requests, each.period, baseline, was_busy) for each in self.recoveries)
-            if _slowest(rests).after_ns <= limit_ns:
-                busy = self.machines.describe(worst.period.windows, in_words("after"))
-                return CheckRecord(
-                    name, "unknown", 0, 0.0, f"{message}; but {busy}: {ADVICE}", evidence, busy_machine=True
-                )
-        lenient = baseline._replace(spares_newcomers=True)
-        rests = (recovery(self.requests, each.period, lenient) for each in self.recoveries)
-        if _slowest(rests).after_ns <= limit_ns:
+        if self._recovers_within(limit_ns, baseline):
+            return undecided_recovery(name, worst, expected)
+        if self._recovers_within(limit_ns, baseline._replace(spares_newcomers=True)):
             excuse = "the slow ones went to endpoints that nobody asked for before the fault"
             return CheckRecord(name, "unknown", 0, 0.0, f"{message}; but {excuse}", evidence)
         # The trouble stems from the fault whose end began this rest.
         onset_ns = worst.period.windows[0].start_ns - 1
         damage = Damage(worst.after_ns / NS_PER_MS, "ms", _recovery_time(worst), (onset_ns,))
-        return CheckRecord(name, "fail", 0, 0.0, message, evidence, damage=damage)
+        record = CheckRecord(name, "fail", 0, 0.0, message, evidence, damage=damage)
+        rests = self.timeline.rests()
+        if self.starvation.occurred and max(map(self._recover_unstarved_ns, rests)) <= limit_ns:
+            return self.starvation.excuse(record, worst.period.windows, in_words("after"))
+        return record
+
+    def _recovers_within(self, limit_ns: float, baseline: Baseline) -> bool:
+        rests = self.timeline.rests()
+        return all(recovery(self.requests, rest, baseline).after_ns <= limit_ns for rest in rests)
+
+    def _recover_unstarved_ns(self, rest: Period) -> int:
+        """Returns the shortest time in which the service may have recovered without starvation."""
+        found, healed_ns = recovery(self._unstarved, rest, self.baseline), rest.windows[0].start_ns
+        trouble = Window(healed_ns, healed_ns + found.after_ns)
+        killed = {pod for fault in self._record.faults if fault.action == "kill" for pod in fault.onsets}
+        start_ns = self.starvation.pod_delay_ns(killed, trouble, assume_cpu_bound=found.lasted)
+        return found.after_ns - start_ns - (self.starvation.delay_ns(trouble) if found.lasted else 0)
 
 
-def _slowest(recoveries: Iterable[Recovery]) -> Recovery:
-    return max(recoveries, key=lambda each: each.after_ns)
+def undecided_recovery(name: str, found: Recovery, expected: str) -> CheckRecord:
+    """Returns the result for a recovery that is late only because an endpoint is rarely used, or silent."""
+    silent = "that may be the doing of the Locust file, which reported no failure"
+    excuse = "too few requests failed to be sure" if found.is_open else silent
+    return CheckRecord(name, "unknown", 0, 0.0, f"{describe_recovery(found)}; {expected}; but {excuse}")
 
 
 def describe_recovery(found: Recovery) -> str:

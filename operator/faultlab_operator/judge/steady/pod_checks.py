@@ -10,6 +10,8 @@ from faultlab_operator.common.formatting import counted, duration, names, times
 from faultlab_operator.common.times import NS_PER_S, wall_ns
 from faultlab_operator.judge.availability import Window
 from faultlab_operator.judge.figures.catalog import Unmeasurable
+from faultlab_operator.judge.starvation import Starvation
+from faultlab_operator.judge.starved_probes import OUT_OF_MEMORY, drop_starved_probes, was_stopped
 from faultlab_operator.judge.steady.catalog import READY_ENDPOINTS, RESTARTS
 from faultlab_operator.judge.steady.endpoints import Endpoints
 from faultlab_operator.judge.steady.periods import Timeline, in_words
@@ -24,18 +26,21 @@ UNSEEN_NS: Final = 3 * NS_PER_S
 AFTERMATH_NS: Final = 10 * NS_PER_S
 """A paused container gets the kubelet's SIGTERM only at the heal, and ends some time later."""
 MOST_NAMED: Final = 3
-_STOPPED: Final = (0, 137, 143)
-"""The exit codes of a container that was told to end."""
-_OUT_OF_MEMORY: Final = "OOMKilled"
 _UNHEALTHY: Final = "the bound was not met before the fault either"
 
 
-def check_pods(entry: ExpectEntry, record: RunRecord, timeline: Timeline) -> CheckRecord:
+def check_pods(
+    entry: ExpectEntry, record: RunRecord, timeline: Timeline, starvation: Starvation
+) -> CheckRecord:
     """Checks the entry over its period, or else over the whole run."""
     name, when = str(entry.check), in_words(entry.during) if entry.during else "under load"
     try:
         windows = timeline.period(entry.during).windows if entry.during else timeline.whole().windows
         found = _DECIDERS[name](entry, record, windows, when)
+        if found.result == "fail":
+            unstarved = drop_starved_probes(record, starvation)
+            if _DECIDERS[name](entry, unstarved, windows, when).result != "fail":
+                return starvation.excuse(found, windows, when)
         if found.result == "fail" and record.faults and entry.during not in ("before", "warmUp"):
             # A fault is not to blame for a bound that the system did not keep without it.
             before = [Window(timeline.start_ns, timeline.onset_ns)]
@@ -99,7 +104,7 @@ def _was_kept_down(restart: Restart, time_ns: int, record: RunRecord) -> bool:
         is_target = restart.pod in (fault.pods or ())
         is_same = fault.containers.get(restart.pod, restart.container) == restart.container
         end_ns = history_ns(record, fault.healed_at)
-        if restart.exit_code in _STOPPED and restart.reason != _OUT_OF_MEMORY:
+        if was_stopped(restart):
             end_ns += AFTERMATH_NS
         if is_target and is_same and history_ns(record, fault.onset) <= time_ns < end_ns:
             return True
@@ -119,9 +124,9 @@ def _describe(restarts: Sequence[Restart]) -> str:
 
 
 def _how_it_ended(restart: Restart) -> str:
-    if restart.reason == _OUT_OF_MEMORY:
+    if restart.reason == OUT_OF_MEMORY:
         return " (out of memory)"
-    if restart.has_liveness_probe and restart.exit_code in _STOPPED:
+    if restart.has_liveness_probe and was_stopped(restart):
         return f" (exit code {restart.exit_code}, perhaps stopped by its liveness probe)"
     return "" if restart.exit_code is None else f" (exit code {restart.exit_code})"
 

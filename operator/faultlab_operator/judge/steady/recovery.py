@@ -4,7 +4,7 @@ The time after a heal is cut into seconds and searched from its end for the last
 At tens of requests a second every figure is noisy, so each has a tolerance (docs/steady-state-rules.md).
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import chain
 from math import ceil, sqrt
@@ -127,30 +127,24 @@ def requests_after(requests: Requests, rest: Period) -> Iterable[Request]:
     return chain(requests.left_open(rest), requests.of(rest))
 
 
-def recovery(
-    requests: Requests,
-    rest: Period,
-    baseline: Baseline,
-    is_excused: Callable[[int, int], bool] = lambda _start_ns, _end_ns: False,
-) -> Recovery:
-    """`rest` lasts from a heal to the next fault, or to the end of the load.
-
-    Latency and throughput count as normal in the times that `is_excused` names.
-    """
+def recovery(requests: Requests, rest: Period, baseline: Baseline) -> Recovery:
+    """`rest` lasts from a heal to the next fault, or to the end of the load."""
     window = rest.windows[0]
     seconds = [_Second() for _ in range(window.length_ns // NS_PER_S + 1)]
     for request in requests_after(requests, rest):
         second = seconds[max(0, request.operation.start - window.start_ns) // NS_PER_S]
         second.count(request, window)
-        if baseline.is_slow(request) and not is_excused(request.operation.due, request.end_ns):
+        if baseline.is_slow(request):
             second.slow += 1
             second.last_slow_ns = max(second.last_slow_ns, request.end_ns - window.start_ns)
     for request in requests.pending(rest):  # The end of the load cut them off, and not the service.
         seconds[(request.operation.start - window.start_ns) // NS_PER_S].served += not request.timeout.is_long
     for place, second in enumerate(seconds):
         start_ns = window.start_ns + place * NS_PER_S
-        if is_excused(start_ns, start_ns + NS_PER_S):
-            second.served = max(second.served, baseline.per_second)
+        # A busy machine explains a lower rate, but no silence.
+        if any(near.total for near in seconds[max(place - 1, 0) : place + 2]):
+            lost_s = requests.lost_ns(Window(start_ns, start_ns + NS_PER_S)) / NS_PER_S
+            second.served += min(lost_s * baseline.per_second, max(baseline.per_second - second.served, 0))
     troubles = list(_troubles(seconds, baseline))
     if baseline.error_rate and any(second.failed for second in seconds):
         troubles += _troubles_of_endpoints(requests, rest, baseline)

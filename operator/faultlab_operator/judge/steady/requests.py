@@ -54,6 +54,8 @@ class Request(NamedTuple):
     hung: bool
     """It had no answer within the timeout, the client's or the scenario's."""
     timeout: Timeout
+    excused_ns: int = 0
+    """The part of its latency that is left out, because a busy machine may have caused it."""
 
     @property
     def is_only_late(self) -> bool:
@@ -62,7 +64,7 @@ class Request(NamedTuple):
 
     @property
     def latency_ns(self) -> int:
-        return self.end_ns - self.operation.due
+        return self.end_ns - self.operation.due - self.excused_ns
 
     @property
     def is_timed(self) -> bool:
@@ -106,6 +108,10 @@ class Requests:
         self._kinds = frozenset(failures).intersection(KINDS)
         codes = [each.replace("x", ".") for each in failures if each not in KINDS]
         self._is_listed = re.compile("|".join(codes)).fullmatch
+
+    def lost_ns(self, window: Window) -> int:  # noqa: ARG002
+        """Returns the time of the window that does not count against the throughput."""
+        return 0
 
     def exist(self) -> bool:
         return any(not self._endpoint or _asks_for(each, self._endpoint) for each in self._operations)

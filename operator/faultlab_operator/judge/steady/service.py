@@ -21,15 +21,13 @@ from faultlab_operator.judge.loaded_run import RecordedRun
 from faultlab_operator.judge.steady.affinity import missed_by_affinity
 from faultlab_operator.judge.steady.bounds import Bounds, Finding
 from faultlab_operator.judge.steady.catalog import RECOVERED, STEADY, check_of
-from faultlab_operator.judge.steady.checks import SteadyState, describe_recovery
+from faultlab_operator.judge.steady.checks import SteadyState, undecided_recovery
 from faultlab_operator.judge.steady.evidence import MAX_ROWS
-from faultlab_operator.judge.steady.machine import Machines
 from faultlab_operator.judge.steady.new_connections import NewConnections
 from faultlab_operator.judge.steady.periods import Period, in_words
 from faultlab_operator.judge.steady.recovery import Recovery, recovery, requests_after
-from faultlab_operator.judge.steady.requests import Requests
 from faultlab_operator.judge.steady.shutdowns import missed_shutdown
-from faultlab_operator.judge.steady.silence import MOST_NAMED, Silences, silent_among_others
+from faultlab_operator.judge.steady.silence import MOST_NAMED, Silences
 from faultlab_operator.judge.steady.stalls import abandoned_endpoints, idle_users, is_deserted
 from faultlab_operator.judge.steady.still_failing import StillFailing
 from faultlab_operator.judge.steady.tally import Tally
@@ -206,39 +204,20 @@ class ServiceState(SteadyState):
     def _recovery(self, rest: Period) -> Recovery:
         return self.still_failing.added_to(self._silences.added_to(super()._recovery(rest)))
 
-    @cached_property
-    def _excusing_machines(self) -> Machines:
-        if not self._endpoint or not self.machines.busy:
-            return self.machines
-        everything = Requests(self._run.operations, self._record.scenario_spec)
-        return self.machines.except_in(silent_among_others(self.requests, everything, self.timeline))
-
     def _not_recovered(self, name: str, expected: str, worst: Recovery, limit_ns: float) -> CheckRecord:
         record = super()._not_recovered(name, expected, worst, limit_ns)
+        for rest in self.timeline.rests() if record.busy_machine else ():
+            unstarved = recovery(self._unstarved, rest, self.baseline)
+            if (silent := self._silences.added_to(unstarved)).after_ns > max(limit_ns, unstarved.after_ns):
+                return undecided_recovery(name, silent, expected)
         if record.result != "fail":
-            message = self._why_not_a_fail(expected, worst, limit_ns)
-            return CheckRecord(name, "unknown", 0, 0.0, message) if message else record
+            return record
         due_ns = worst.period.windows[0].start_ns + limit_ns
         late = (each for each in requests_after(self.requests, worst.period) if each.end_ns > due_ns)
         remaining = self.still_failing.describe_remaining(worst.period, late, self.baseline)
         if remaining:
             return replace(record, message=f"{record.message}. After that, {remaining}")
         return record
-
-    def _why_not_a_fail(self, expected: str, worst: Recovery, limit_ns: float) -> str:
-        """The message for a late recovery that a busy machine does not explain; empty if one may."""
-        rests, was_busy = self.timeline.rests(), self._excusing_machines.was_busy
-        # A silence alone is no Fail: it may be the Locust file that did not ask, or did not reconnect.
-        for rest in rests if self._silences.found else ():
-            excused = recovery(self.requests, rest, self.baseline, was_busy)
-            with_silences = self._silences.added_to(excused)
-            if with_silences.after_ns > max(limit_ns, excused.after_ns):
-                excuse = "that may be the doing of the Locust file, which reported no failure"
-                return f"{describe_recovery(with_silences)}; {expected}; but {excuse}"
-        plain = (recovery(self.requests, rest, self.baseline) for rest in rests)
-        if worst.is_open and all(each.after_ns <= limit_ns for each in plain):
-            return f"{describe_recovery(worst)}; {expected}; but too few requests failed to be sure"
-        return ""
 
     def _unclassified(self, entry: ExpectEntry) -> str:
         """A clause about errors that `failures` left out, if the bound does not hold with them."""
@@ -264,7 +243,7 @@ class ServiceState(SteadyState):
     @cached_property
     def late_answers(self) -> LateAnswers:
         """Raises Unmeasurable."""
-        return LateAnswers(self.requests, self.timeline.period("before"))
+        return LateAnswers(self.requests, self.timeline.period("before"), self._unstarved)
 
     def _timeout_doubts(self) -> Iterator[Reason]:
         timeline = self.timeline
@@ -296,20 +275,16 @@ class ServiceState(SteadyState):
             return worst
         return tally, found
 
-    def _why_unproven(self, entry: ExpectEntry, bounds: Bounds, period: Period) -> str:
-        return (
-            super()._why_unproven(entry, bounds, period)
-            or self._idle(period, bounds.tolerated)
-            or missed_shutdown(self._record, self.requests, period)
-        )
-
-    def _excuse(self, entry: ExpectEntry, bounds: Bounds, period: Period) -> str:
-        if check_of(entry) == "throughput":
+    def _why_unproven(self, entry: ExpectEntry, bounds: Bounds, period: Period, found: Finding) -> str:
+        if found.result == "pass":
+            idle = self._idle(period, bounds.tolerated)
+            return idle or missed_shutdown(self._record, self.requests, period)
+        if found.result == "fail" and check_of(entry) == "throughput":
             if self.users.dwindled:
                 return "users of the load had ended, and sent nothing more"
             if self.users.were_dismissed(period.windows[-1].end_ns):
                 return "the load's shape had taken users away"
-        return super()._excuse(entry, bounds, period)
+        return ""
 
     def _worst_fault(self, whole: Tally, bounds: Bounds) -> tuple[Tally, Finding] | None:
         """The first of several faults that breaks the bound by itself: mild ones must not make up for it."""

@@ -224,25 +224,6 @@ class Silences:
         return False
 
 
-def silent_among_others(own: Requests, everything: Requests, timeline: Timeline) -> Iterator[Window]:
-    """The times in which one endpoint had no request, although so many others were served that it should
-    have had many. A slow machine does not explain them: it slows down all endpoints."""
-    load, before = Period((Window(0, timeline.end_ns),), timeline.end_ns), Window(0, timeline.onset_ns)
-    usage, whole = Usage(), Usage()
-    for requests, gathered in ((own, usage), (everything, whole)):
-        for request in requests.of(load):
-            gathered.add(request)
-    pace = usage.steady_pace(before.end_ns)
-    others = whole.served_in(before) - usage.served_in(before)
-    if pace is None or not others:
-        return
-    per_other = pace.per_second * (before.end_ns - usage.starts[0]) / NS_PER_S / others
-    for gap in usage.gaps(timeline.end_ns):
-        is_long = gap.length_ns >= _shortest_silence_ns(pace.longest_gap_ns)
-        if is_long and per_other * whole.served_in(gap) >= ABANDONED:
-            yield gap
-
-
 def _shortest_silence_ns(usual_gap_ns: int) -> int:
     return max(SHORTEST_HOLD_NS, LONGER_GAP * usual_gap_ns)
 

@@ -61,8 +61,9 @@ class Traffic:
 class Tally:
     """Counts and latencies of a period."""
 
-    def __init__(self, period: Period, requests: Iterable[Request]) -> None:
-        self.period = period
+    def __init__(self, period: Period, requests: Iterable[Request], lost_ns: int = 0) -> None:
+        """`lost_ns` is the time of the period that does not count against the throughput."""
+        self.period, self._lost_ns = period, lost_ns
         self.sent: Counter[str] = Counter()
         """By endpoint, as is `failures`."""
         self.failures: Counter[str] = Counter()
@@ -153,7 +154,7 @@ class Tally:
     @property
     def per_second(self) -> float:
         """The requests that were served within the period."""
-        return len(self.traffic.successes) * NS_PER_S / self.period.length_ns
+        return len(self.traffic.successes) * NS_PER_S / max(self.period.length_ns - self._lost_ns, 1)
 
     @property
     def prompt_per_second(self) -> float:

@@ -13,6 +13,7 @@ from faultlab_operator.judge import doubts
 from faultlab_operator.judge.doubts import Reason
 from faultlab_operator.judge.steady.periods import Period
 from faultlab_operator.judge.steady.requests import Request, Requests, printable, status_of
+from faultlab_operator.judge.steady.unstarved import UnstarvedRequests
 
 MOST_NAMED: Final = 3
 HEADROOM: Final = 2
@@ -41,8 +42,8 @@ class Late(NamedTuple):
 class LateAnswers:
     """The endpoints that took longer than their timeout while no fault was active."""
 
-    def __init__(self, requests: Requests, before: Period) -> None:
-        self._requests = requests
+    def __init__(self, requests: Requests, before: Period, unstarved: UnstarvedRequests) -> None:
+        self._requests, self._before, self._unstarved = requests, before, unstarved
         self._by_path: dict[str, Late] = {}
         self._failed_otherwise: set[str] = set()
         self._late: Counter[str] = Counter()
@@ -99,9 +100,12 @@ class LateAnswers:
 
     def advice(self) -> str:
         """A clause on what took how long, and how to allow for it; empty if nothing was late."""
-        found = sorted(self._by_path.values(), key=lambda each: -each.longest.latency_ns)[:MOST_NAMED]
-        if not found:
+        if not self._by_path:
             return ""
+        slow = (late for late in self._by_path.values() if self._unstarved.discount(late.longest).failed)
+        found = sorted(slow, key=lambda late: -late.longest.latency_ns)[:MOST_NAMED]
+        if not found:
+            return self._unstarved.starvation.describe(self._before.windows, "before the fault")
         entries = []
         for late in found:
             endpoint = json.dumps(late.endpoint, ensure_ascii=False)

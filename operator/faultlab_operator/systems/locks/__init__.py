@@ -104,7 +104,7 @@ CHECKS: Final = (
         measures="the number of lost locks that a holder noticed only after others got them",
         held="clients that lost a lock found out in time",
         violated="clients that lost a lock found out too late",
-        by=Measure(losses_noticed_late, of_load=False),
+        by=Measure(losses_noticed_late, of_load=False, is_timed=True),
     ),
 )
 

@@ -46,7 +46,7 @@ CHECKS: Final = (
         measures="the busiest node's load in the last seconds, divided by the mean",
         held="the load was spread evenly in the end",
         violated="one node had far more to do than the others",
-        by=Measure(balance),
+        by=Measure(balance, is_timed=True),
     ),
     Check(
         name="refused",
@@ -55,7 +55,7 @@ CHECKS: Final = (
         measures="the share of operations that were refused in the last seconds",
         held="there was enough capacity",
         violated="requests were refused for lack of capacity",
-        by=Measure(refused),
+        by=Measure(refused, is_timed=True),
     ),
     Check(
         name="keysMoved",

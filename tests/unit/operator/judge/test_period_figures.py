@@ -13,6 +13,7 @@ from faultlab.history.operations import Operation, Outcome
 from faultlab_operator.judge.figures.bounds import FigureChecks, period_errors
 from faultlab_operator.judge.figures.catalog import SAMPLED
 from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.starvation import Starvation
 from faultlab_operator.runs.record import RunRecord
 from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
 from faultlab_operator.systems.contract import SystemRun
@@ -44,6 +45,10 @@ def sample(second: int, member: str, term: int = 2, life: str = "a", **counters:
             detail=json.dumps(counters),
         )
     )
+
+
+def make_checks(run: RecordedRun) -> FigureChecks:
+    return FigureChecks(run, Starvation(run.record))
 
 
 def recorded() -> RecordedRun:
@@ -82,7 +87,7 @@ def recorded() -> RecordedRun:
 def test_a_figure_passes_only_within_its_bounds(entry: str, value: float) -> None:
     bounds = (f"atLeast: '{value}', atMost: '{value}'", f"atLeast: '{value + 0.01}'", "atMost: '0'")
     found = [
-        FigureChecks(recorded()).check(read_expect_entry(yaml.safe_load(f"{{check: {entry}, {each}}}")))
+        make_checks(recorded()).check(read_expect_entry(yaml.safe_load(f"{{check: {entry}, {each}}}")))
         for each in bounds
     ]
     assert [each.result for each in found] == ["pass", "fail", "fail"]
@@ -99,7 +104,7 @@ def test_a_figure_passes_only_within_its_bounds(entry: str, value: float) -> Non
     ],
 )
 def test_a_figure_without_data_is_unknown(entry: str, reason: str) -> None:
-    found = FigureChecks(recorded()).check(
+    found = make_checks(recorded()).check(
         read_expect_entry(yaml.safe_load(f"{{check: {entry}, atLeast: '0'}}"))
     )
     assert found.result == "unknown"
@@ -110,7 +115,7 @@ def test_a_part_of_the_history_has_no_figures() -> None:
     run = recorded()
     partial = RecordedRun(replace(run.record, history_complete=False), [], run.operations, run.events)
     entry = ExpectEntry(check="throughput", during="warmUp", at_least="1")
-    assert [FigureChecks(each).check(entry).result for each in (run, partial)] == ["pass", "unknown"]
+    assert [make_checks(each).check(entry).result for each in (run, partial)] == ["pass", "unknown"]
 
 
 def test_a_period_beyond_the_timeline_is_refused() -> None:

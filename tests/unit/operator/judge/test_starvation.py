@@ -82,7 +82,7 @@ def test_the_reason_names_the_machine_once(tmp_path: Path, check: str) -> None:
     run = failover_run(2200, DENSE, expect=[{"check": check, "atMost": "1500ms"}])
     (reason,) = judged(add_machine(run, 10), tmp_path).reasons
     assert reason.startswith(f"{check} is unknown: 2,205 ms")
-    assert "this machine may have added 1,000 ms" in reason
+    assert "which may have added 1,000 ms" in reason
 
 
 @pytest.mark.parametrize(("stall_ms", "verdict"), [(1000, "Inconclusive"), (300, "Fail")])
@@ -104,6 +104,43 @@ def test_the_scheduling_delay_ignores_one_pod_that_a_fault_starves() -> None:
     for second, queues in enumerate((idle, later)):
         meter.add(second * S, {"node": CpuCounters("boot", 2, 0.0, 0.0, 0.0, 0, 0.0, {}, queues)})
     assert meter.record().readings[-1].scheduling_delay_ms == 3.0
+
+
+def test_a_reading_has_the_pods_waits_and_names_those_that_were_starved() -> None:
+    meter = MachineMeter()
+    used = {"starting": (0.2, 0.75), "spinning": (0.95, 0.05), "idle": (0.01, 0.1)}
+    for second, factor in enumerate((0, 1, 0)):  # In the end, threads take their counters along.
+        ran_s = {pod: factor * ran for pod, (ran, _) in used.items()}
+        queues = {pod: RunQueue(factor * waited, factor * 50) for pod, (_, waited) in used.items()}
+        meter.add(second * S, {"node": CpuCounters("boot", 2, 0.0, 0.0, 0.0, 0, 0.0, ran_s, queues)})
+    _, starved, unknown = meter.record().readings
+    assert (starved.queued_share, starved.cpu_bound_pods) == (0.9, ("starting",))
+    assert unknown.queued_share is None
+
+
+@pytest.mark.parametrize(
+    ("entry", "delay_ms", "result"),
+    [
+        ({"check": "leaderUnchanged"}, 10, "unknown"),
+        ({"check": "leaderUnchanged"}, 1, "fail"),
+        ({"anomaly": "leaderDisrupted"}, 10, "pass"),
+    ],
+)
+def test_starvation_can_cause_an_election(tmp_path: Path, entry: dict, delay_ms: int, result: str) -> None:
+    run = add_machine(failover_run(500, expect=[entry]), delay_ms)
+    assert judged(run, tmp_path).checks[0].result == result
+
+
+@pytest.mark.parametrize(("by_others", "result"), [(True, "unknown"), (False, "fail")])
+def test_starvation_spoils_a_systems_own_timed_number(tmp_path: Path, by_others: bool, result: str) -> None:
+    run = failover_run(
+        20_000,
+        expect=[{"check": "refused", "atMost": "0.05"}],
+        systems=[{"kind": "ShardedStore", "metadata": {"name": "demo"}, "spec": {}}],
+    )
+    run.history = [replace(event, error="BUSY") if event.type == "fail" else event for event in run.history]
+    check = judged(add_machine(run, 10, by_others=by_others), tmp_path).checks[0]
+    assert (check.result, check.busy_machine) == (result, by_others)
 
 
 @pytest.mark.parametrize(

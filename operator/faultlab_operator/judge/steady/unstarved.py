@@ -1,0 +1,58 @@
+"""A run's requests as they would have been at best, had other programs not taken the CPU. Pure."""
+
+from bisect import bisect_left, insort
+from collections import defaultdict
+from functools import cached_property
+
+from faultlab.contract.timeouts import route_of
+from faultlab.history.operations import REQUEST, Operation
+from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge.availability import Window
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.starvation import Starvation
+from faultlab_operator.judge.steady.requests import Request, Requests, status_of
+
+
+class UnstarvedRequests(Requests):
+    """Subtracts the machine's delay from each request. `usual_ns` is the latency before the fault."""
+
+    def __init__(self, run: RecordedRun, endpoint: str, starvation: Starvation, usual_ns: int) -> None:
+        super().__init__(run.operations, run.record.scenario_spec, endpoint)
+        self.starvation, self._usual_ns = starvation, usual_ns
+
+    def lost_ns(self, window: Window) -> int:
+        return self.starvation.lost_ns(window)
+
+    def discount(self, request: Request) -> Request:
+        """Returns the request without the machine's delay, and as served if only that made it fail."""
+        operation, delay_ns = request.operation, self.starvation.delay_ns(request.span, self._usual_ns)
+        backlog_ns = self.lost_ns(Window(min(operation.due, operation.start), operation.start))
+        faster = request._replace(excused_ns=delay_ns + backlog_ns)
+        if not request.failed or faster.latency_ns > request.timeout.ns:
+            return faster
+        # Nobody knows when an answer would have come after a timeout, the client's or the service's own.
+        timed_out = request.hung or (request.latency_ns >= NS_PER_S and (status_of(operation) or 0) >= 500)
+        was_starved = timed_out and faster.excused_ns > faster.latency_ns and self._was_alive(request)
+        if was_starved or (request.is_only_late and operation.outcome == "ok"):
+            return faster._replace(problem="", failed=False, hung=False)
+        return request
+
+    def _classified(self, operation: Operation, end_ns: int, is_open: bool) -> Request:
+        return self.discount(super()._classified(operation, end_ns, is_open))
+
+    def _was_alive(self, request: Request) -> bool:
+        """Returns whether its route served another request meanwhile, or within as long again."""
+        ends_ns, span = self._successes[_get_route(request.operation)], request.span
+        return bisect_left(ends_ns, span.start_ns) < bisect_left(ends_ns, span.end_ns + span.length_ns)
+
+    @cached_property
+    def _successes(self) -> dict[str, list[int]]:
+        ends_ns: defaultdict[str, list[int]] = defaultdict(list)
+        for operation in self._operations:
+            if operation.outcome == "ok" and operation.end is not None:
+                insort(ends_ns[_get_route(operation)], operation.end)
+        return ends_ns
+
+
+def _get_route(operation: Operation) -> str:
+    return route_of(operation.key or "") if operation.f == REQUEST else operation.f
