@@ -17,12 +17,15 @@ import msgspec
 
 from faultlab.contract.run import VerdictDocument
 from faultlab.history.progress import showing_progress
+from faultlab_operator.judge.diagnosis.findings import diagnose
 from faultlab_operator.judge.linearizability import faultlab_checker
 from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.replay.playback import history_for_replay, replay
-from faultlab_operator.report.page import render_report
+from faultlab_operator.report.page import render_reports
+from faultlab_operator.runs.diagnostics import PUBLIC_REPORT_FILE, has_private_files
 from faultlab_operator.runs.errors import ScenarioError
+from faultlab_operator.runs.lead import write_lead
 from faultlab_operator.runs.limits import check_timeout_s, is_long
 from faultlab_operator.runs.record import HISTORY_FILE, REPLAY_FILE, REPORT_FILE, VERDICT_FILE, replace_file
 from faultlab_operator.scenario.nemesis.reproduction import reproduction
@@ -56,7 +59,12 @@ def judge_directory(directory: Path, timeout_s: float | None = None) -> VerdictD
     deadline = started + CHECKS_SHARE * timeout_s
     verdict = judge(run, faultlab_checker, deadline)
     changes = replay(directory, verdict).changes
-    replace_file(directory / REPORT_FILE, render_report(run, verdict, changes).encode())
+    findings = diagnose(directory, run, verdict)
+    reports = render_reports(run, verdict, changes, findings)
+    replace_file(directory / REPORT_FILE, next(reports).encode())
+    write_lead(directory, findings.lead)
+    if has_private_files(directory):
+        replace_file(directory / PUBLIC_REPORT_FILE, next(reports).encode())
     if (manifest := reproduction(run, verdict)) is not None:
         replace_file(directory / REPLAY_FILE, manifest.encode())
     replace_file(directory / VERDICT_FILE, msgspec.json.format(msgspec.json.encode(verdict), indent=2))

@@ -69,6 +69,7 @@ class Result:
 
     def _lines(self) -> Iterator[str]:
         from faultlab_operator.judge.steady.catalog import AUDIT  # Slow to import.
+        from faultlab_operator.runs.lead import format_quotes, read_quotes
 
         document = self.document
         meaning = " (the run proves nothing, so it has not passed)" if self.inconclusive else ""
@@ -78,6 +79,7 @@ class Result:
         for check in document.checks:
             if check.check == AUDIT.name and check.result == "pass":
                 yield f"  {check.name}: {check.message}"
+        yield from format_quotes(read_quotes(self.folder, document))
         shown = []
         for check in document.checks:
             if check.result == "fail" and (proof := list(_proof(check.evidence))) and proof not in shown:

@@ -43,7 +43,7 @@ class Papers:
         from faultlab_cli.runs import job_summary, junit
 
         if self.junit:
-            _write(self.junit, junit.of_verdict(verdict))
+            _write(self.junit, junit.of_verdict(verdict, folder))
         if self.summary:
             text = job_summary.of_verdict(verdict, folder, page, os.environ)
             _write(self.summary, text.encode())
@@ -141,7 +141,7 @@ class SeriesPapers(Papers):
         documents = []
         for name, result in self._all().items():
             if result.verdict is not None:
-                documents.append(junit.of_verdict(result.verdict))
+                documents.append(junit.of_verdict(result.verdict, result.folder))
             else:
                 documents.append(junit.of_failure(name, result.error or "", datetime.now(UTC)))
         _write(self.junit, junit.joined(documents))

@@ -14,6 +14,7 @@ from faultlab_operator.common.formatting import quantity
 from faultlab_operator.common.presentation import REMEDIES_HEADING, TILES, CheckState, check_state, harm_of
 from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.judge.released import upgraded
+from faultlab_operator.runs.lead import format_quotes, read_quotes
 
 MARKS: Final[dict[Tone, str]] = {
     "held": "✅",
@@ -41,7 +42,13 @@ _LIST_MARKER: Final = re.compile(r"^(\d+(?=[.)])|(?=[-+]))(.)(?= )")
 def of_verdict(verdict: VerdictDocument, folder: Path, page: str | None, environ: Mapping[str, str]) -> str:
     """`folder` holds the run's files, `page` is the report's address in the cluster, where there is one."""
     return "\n".join(
-        [*_lines(upgraded(verdict)), "", f"Report: {_report(folder / REPORT_FILE, page, environ)}", "", ""]
+        [
+            *_lines(upgraded(verdict), folder),
+            "",
+            f"Report: {_report(folder / REPORT_FILE, page, environ)}",
+            "",
+            "",
+        ]
     )
 
 
@@ -63,7 +70,7 @@ def overview(verdicts: Mapping[str, VerdictDocument | None]) -> str:
     return "\n".join([*lines, "", ""])
 
 
-def _lines(verdict: VerdictDocument) -> Iterator[str]:
+def _lines(verdict: VerdictDocument, folder: Path) -> Iterator[str]:
     lesson = lesson_of(verdict)
     yield f"## {MARKS[lesson.tone]} {verdict.verdict}: {_text(lesson.title)}"
     yield from ("", f"**{_text(lesson.happened)}**")
@@ -74,6 +81,8 @@ def _lines(verdict: VerdictDocument) -> Iterator[str]:
         yield from ("", explanation)
     if lesson.why:
         yield from ("", _text(lesson.why))
+    if lead := format_quotes(read_quotes(folder, verdict)):
+        yield from ("", "### Where to look", "", *(f"    {single_line(line)}" for line in lead))
     yield from _remedies(lesson)
     yield from _figures(lesson)
     tested = f" Tested: {'; '.join(verdict.programs.values())}" if verdict.programs else ""

@@ -8,6 +8,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Final, Literal, NamedTuple
 from xml.etree import ElementTree
 
@@ -20,6 +21,7 @@ from faultlab_operator.common.formatting import quantity
 from faultlab_operator.common.presentation import REMEDIES_HEADING
 from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.judge.steady.evidence import evidence_tables
+from faultlab_operator.runs.lead import format_quotes, read_quotes
 
 COUNTS: Final = "the run counts"
 """The test case for run validity: the fault took effect, and there was enough load."""
@@ -48,13 +50,14 @@ class _Case(NamedTuple):
     time_ms: float = 0.0
 
 
-def of_verdict(verdict: VerdictDocument) -> bytes:
-    """The whole document."""
+def of_verdict(verdict: VerdictDocument, folder: Path | None = None) -> bytes:
+    """The whole document. It quotes the lead in the run's `folder`, if there is one."""
     began, ended = (datetime.fromisoformat(text) for text in (verdict.started_at, verdict.ended_at))
     if verdict.world == SIMULATION:
         began = ended  # It began in virtual time, and was judged in ours.
     lesson = lesson_of(verdict)
-    top = "\n".join(_lesson_lines(verdict, lesson))
+    lead = format_quotes(read_quotes(folder, verdict)) if folder else []
+    top = "\n".join([*_lesson_lines(verdict, lesson), *lead])
     facts = {"verdict": verdict.verdict, "world": verdict.world, "seed": str(verdict.seed)}
     facts |= {"title": lesson.title, "tone": lesson.tone, "happened": lesson.happened}
     facts |= {f"figure.{figure.name}": f"{figure.value:.15g}" for figure in lesson.figures}

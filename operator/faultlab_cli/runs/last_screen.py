@@ -36,6 +36,7 @@ from faultlab_operator.judge.expectations import ANOMALY_OCCURRED
 from faultlab_operator.judge.lesson.happened import failures
 from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.judge.released import upgraded
+from faultlab_operator.runs.lead import Quote, read_quotes
 
 MAX_LINES: Final = 20
 MAX_COLUMNS: Final = 100
@@ -58,7 +59,9 @@ class _Priority(IntEnum):
     REPORT = auto()
     FIRST_REASON = auto()
     FIRST_STEP = auto()
+    LEAD = auto()
     LEADING_CHECK = auto()
+    FURTHER_LEAD = auto()
     CAUSE = auto()
     WARNING = auto()
     FURTHER_PROBLEM = auto()
@@ -80,11 +83,12 @@ def print_last_screen(
     lesson = lesson_of(verdict)
     # A pipe has no width of its own.
     width = min(console.width, MAX_COLUMNS) if console.is_terminal else MAX_COLUMNS
+    lead = list(_format_lead(read_quotes(outcome.folder, verdict)))
     if verbose:
         print_verdict(console, verdict, outcome.folder, outcome.page)
-        sections = [[*_remedies(verdict, width), *_steps(next_steps)]]
+        sections = [lead, [*_remedies(verdict, width), *_steps(next_steps)]]
     else:
-        sections = [list(_story(verdict, lesson)), list(_checks(verdict, width))]
+        sections = [list(_story(verdict, lesson)), list(_checks(verdict, width)), lead]
         sections.append(_ending(outcome, verdict, lesson, next_steps, width))
     for line in (*_lay_out(sections, console, width), verdict_line(verdict, lesson, width)):
         console.print(line, soft_wrap=True)
@@ -168,6 +172,15 @@ def _check_priority(check: CheckRecord, position: int) -> _Priority:
     if check_state(check) != "pass":
         return _Priority.LEADING_CHECK if position < MAX_LEADING_CHECKS else _Priority.FURTHER_PROBLEM
     return _Priority.INVARIANT if declaration(check.check).invariant else _Priority.PASSED_CHECK
+
+
+def _format_lead(quotes: Sequence[Quote]) -> Iterator[Paragraph]:
+    for position, quote in enumerate(quotes):
+        # With one line each, the details of a further quote cannot appear without it.
+        priority, share = (_Priority.FURTHER_LEAD, 1) if position else (_Priority.LEAD, 2)
+        yield Paragraph(_label(quote.label), quote.text, priority, "lead", share)
+        for detail in quote.details:
+            yield Paragraph(_label(""), detail, priority, first_share=1)
 
 
 def _ending(

@@ -1,6 +1,7 @@
 """LoadTest -> ConfigMap and one bare Pod: a load that died must not start again and spoil a history."""
 
 import hashlib
+import hmac
 from collections.abc import Collection, Iterator, Mapping
 from typing import Final, NamedTuple
 
@@ -29,6 +30,7 @@ from faultlab.contract.locustfile.variables import (
 )
 from faultlab.contract.member import PeerAddress
 from faultlab.contract.ports import LOCUST_PORT
+from faultlab.contract.responses import NO_RESPONSE_BODIES
 from faultlab.contract.timeouts import TIMEOUTS, Timeouts
 from faultlab_operator.children.common import (
     CONTAINER_SECURITY,
@@ -79,6 +81,11 @@ class SecretCopy(NamedTuple):
 
 def load_pod_name(name: str) -> str:
     return f"{name}-load"
+
+
+def derive_token(key: str, load_uid: str) -> str:
+    """Derives a token from the operator's key, so that it survives a restart and is valid for one load."""
+    return hmac.new(key.encode(), f"load {load_uid}".encode(), "sha256").hexdigest() if key else ""
 
 
 def arrival_of(load: LoadTest) -> Arrival:
@@ -210,6 +217,7 @@ def load_config(
         connection_probe=False if spec.connection_probe is False else msgspec.UNSET,
         reconnect_every_ms=msgspec.UNSET if spec.reconnect_every is None else round(spec.reconnect_every.ms),
         timeouts=_timeouts(load),
+        response_bodies=False if NO_RESPONSE_BODIES in load.metadata.annotations else msgspec.UNSET,
     )
 
 
@@ -241,7 +249,7 @@ def load_children(
 
     `login` is the Secret of the user whom clients log in as where the LoadTest names none. A pod that runs
     its author's code refers to no Secret but `secrets`, and gets `certificates`, the CA of `tls`, through its
-    ConfigMap. Whoever has `token` may change the members' addresses.
+    ConfigMap. Whoever has `token` may change the members' addresses and read response bodies.
     """
     name = load.metadata.name
     labels = child_labels(APP, COMPONENT, name, load.spec.system.kind, load.spec.system.name)

@@ -1,6 +1,5 @@
 """Reconciles a LoadTest: waits for its system, starts its pod once, and reports its progress."""
 
-import hmac
 import logging
 from collections.abc import Mapping
 from typing import Any, Final
@@ -26,7 +25,7 @@ from faultlab_operator.loads.own_code import (
     check_locustfile,
     protocol_mismatch,
 )
-from faultlab_operator.loads.pod import arrival_of, load_children, load_pod_name
+from faultlab_operator.loads.pod import arrival_of, derive_token, load_children, load_pod_name
 from faultlab_operator.loads.resource import LoadTest, LoadTestStatus
 from faultlab_operator.loads.secrets import copy_secrets
 from faultlab_operator.resources.base import Condition, Resource
@@ -240,9 +239,7 @@ class LoadTestReconciler:
             log.warning("%s; it is tried again", error)
 
     def _token(self, load: LoadTest) -> str:
-        """Derived from the operator's key, so that it survives a restart, and valid for this load alone."""
-        key = self._services.key().encode()
-        return hmac.new(key, f"load {load.metadata.uid}".encode(), "sha256").hexdigest() if key else ""
+        return derive_token(self._services.key(), load.metadata.uid)
 
     async def _write_status(
         self,

@@ -233,7 +233,9 @@ class LoadsHub:
                 partial.unlink(missing_ok=True)
         return size
 
-    async def fetch_page(self, namespace: str, name: str, path: str, *, longest: int) -> bytes:
+    async def fetch_page(
+        self, namespace: str, name: str, path: str, *, longest: int, token: str = ""
+    ) -> bytes:
         """Fetches this path from Locust's web UI, reading at most `longest` bytes.
 
         Raises MemberUnreachable if it cannot be fetched, or is longer.
@@ -243,6 +245,7 @@ class LoadsHub:
         try:
             async with self._http.get(
                 f"{load.base}/{path}",
+                headers={"Authorization": f"Bearer {token}"} if token else None,
                 timeout=aiohttp.ClientTimeout(total=PAGE_TIMEOUT_S),
                 allow_redirects=False,
             ) as response:

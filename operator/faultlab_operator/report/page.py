@@ -4,7 +4,7 @@ Its style and script are made from the sources of the lab's page (`web/src/repor
 and all tables also work without the script, and on paper.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from importlib import resources
 from typing import Final, NamedTuple
 
@@ -16,6 +16,7 @@ from faultlab_operator.common.formatting import in_term, seconds
 from faultlab_operator.common.presentation import REMEDIES_HEADING, TILES, harm_of, statistics
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.common.workloads import MAX_NAMED
+from faultlab_operator.judge.diagnosis.findings import Findings
 from faultlab_operator.judge.leadership import is_election
 from faultlab_operator.judge.lesson.stored import lesson_of
 from faultlab_operator.judge.loaded_run import RecordedRun
@@ -29,6 +30,7 @@ from faultlab_operator.replay.view_model import unix_ms
 from faultlab_operator.report import charts, pods, reproduce, sections
 from faultlab_operator.report.calls import call_charts
 from faultlab_operator.report.connections import connection_charts
+from faultlab_operator.report.diagnostics import render_diagnostics
 from faultlab_operator.report.embedded_replay import embed_replay
 from faultlab_operator.report.glossary import explained
 from faultlab_operator.report.heat import heat_maps
@@ -65,6 +67,13 @@ class _Replay(NamedTuple):
 
 def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change] = ()) -> str:
     """The page as text. `changes` are those of the run's `Replay`; without any there is only the drawing."""
+    return next(render_reports(run, verdict, changes, Findings()))
+
+
+def render_reports(
+    run: RecordedRun, verdict: VerdictDocument, changes: Sequence[Change], findings: Findings
+) -> Iterator[str]:
+    """Yields the page with the findings, and then its variant for readers without the token."""
     verdict = upgraded(verdict)
     buckets = bucketed(run.operations, run.gone.values())
     time_axis = time_axis_of(run, buckets)
@@ -82,6 +91,7 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
         "tiles": [(figure, harm_of(figure, lesson)) for figure in lesson.figures[:TILES]],
         "further_figures": lesson.figures[TILES:],
         "proof": proof,
+        "diagnostics": render_diagnostics(run, findings, time_axis),
         **_load_charts(run, time_axis, buckets),
         "description": description,
         "statistics": statistics(verdict, lesson),
@@ -104,7 +114,9 @@ def render_report(run: RecordedRun, verdict: VerdictDocument, changes: Sequence[
     }
     without_replay = page("report.html", **values, replay=None)
     replay = _replay(run, verdict, changes, MAX_BYTES - len(without_replay.encode()))
-    return without_replay if replay is None else page("report.html", **values, replay=replay)
+    yield without_replay if replay is None else page("report.html", **values, replay=replay)
+    values["diagnostics"] = render_diagnostics(run, findings.redact(), time_axis)
+    yield page("report.html", **values, replay=replay)
 
 
 def page(template: str, **values: object) -> str:

@@ -348,6 +348,8 @@ class KubernetesWorld:
             await keep_locust_files(
                 self._services.loads, self._namespace, name, run.directory, with_log=with_log
             )
+            if status is not None and status.fail and self._see_load().of_requests:
+                await run.diagnostics.collect_responses()
 
     def _judge(self, progress: Progress) -> None:
         if self._run.judge is not None:

@@ -9,6 +9,7 @@ import msgspec
 from faultlab.contract.audits import TIMEOUT_VARIABLE
 from faultlab.contract.labels import SCENARIO
 from faultlab.contract.locustfile.masking import ENDPOINTS, SYSTEM_SECRETS
+from faultlab.contract.responses import NO_RESPONSE_BODIES
 from faultlab.contract.timeouts import TIMEOUTS
 from faultlab_operator.children.common import owner_reference
 from faultlab_operator.common.masking import Secrets
@@ -129,11 +130,11 @@ def load_manifest(scenario: Scenario, seed: int) -> dict[str, Any]:
     if load.client is not None:
         _add_system_secrets(spec["client"], scenario)
     timeouts = timeouts_of(scenario.spec)
-    annotations = None
+    annotations = {} if scenario.spec.keeps_response_bodies else {NO_RESPONSE_BODIES: "true"}
     # A shorter `requestTimeout` changes nothing in the load.
     if timeouts.endpoints_ms or timeouts.request_ms > SILENT_START_S * 1000:
-        annotations = {TIMEOUTS: msgspec.json.encode(timeouts).decode()}
-    return _owned(scenario, "LoadTest", load.system.name, spec, annotations=annotations)
+        annotations[TIMEOUTS] = msgspec.json.encode(timeouts).decode()
+    return _owned(scenario, "LoadTest", load.system.name, spec, annotations=annotations or None)
 
 
 def _add_system_secrets(locustfile: dict[str, Any], scenario: Scenario) -> None:

@@ -12,6 +12,8 @@ Beside Locust's own routes on LOCUST_PORT, a load pod serves:
 - `GET /faultlab/history`: the history so far as NDJSON, time-ordered; complete once `finished`. Whatever
   changed the load while it ran is recorded in it as well, as an `info` of the process `nemesis` whose value
   is a `LoadChange`. A service's history ends with a report on its users: see `faultlab.contract.users`.
+- `GET /faultlab/responses`: a list of `ResponseSample`, which is empty until the load has ended. Answers 403
+  without the bearer token.
 - `GET /faultlab/log`: the masked log of a load with the user's own client; 404 for other loads.
 - `POST /faultlab/lab`, `GET /faultlab/timeline`: what the Faults tab of the page shows (`load_timeline`).
 """
@@ -274,6 +276,8 @@ class LoadConfig(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fie
     """For a service: the age at which Locust's HTTP clients replace a connection."""
     timeouts: Timeouts | msgspec.UnsetType = msgspec.UNSET
     """Those of the Scenario, if it sets any that concern the load."""
+    response_bodies: bool | msgspec.UnsetType = msgspec.UNSET
+    """False keeps a Scenario's load from sampling error responses."""
 
     @property
     def own_client(self) -> OwnClient | None:

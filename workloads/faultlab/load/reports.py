@@ -5,6 +5,7 @@ import os
 import msgspec
 
 from faultlab.contract.load import LoadChange, LoadPace, LoadWindow, MemberOutcomes
+from faultlab.contract.responses import ResponseSample
 from faultlab.contract.users import UsersReport
 from faultlab.load.stats.errors import ErrorTotal
 from faultlab.load.stats.ticks import Tick
@@ -45,6 +46,7 @@ class WorkerReport(msgspec.Struct):
     """See `LoadStatus.past_start_up`."""
     setup_ended_ns: int | None = None
     members: dict[str, MemberOutcomes] = {}
+    responses: list[ResponseSample] = []
     pid: int = msgspec.field(default_factory=os.getpid)
 
 
@@ -72,6 +74,7 @@ def report_of(worker: BaseWorker) -> WorkerReport:
         members=recorder.report_members(),
         past_start_up=recorder.past_start_up,
         setup_ended_ns=worker.setup_ended_ns,
+        responses=worker.responses,
     )
 
 

@@ -14,6 +14,12 @@ from faultlab.contract.spreadsheets import without_formulas
 from faultlab.load.coordinator import Coordinator
 from faultlab.load.dialects.addresses import is_address
 from faultlab.load.faults_tab import FaultsTab
+from faultlab.load.service.responses import merge_samples
+
+
+def _has_token() -> bool:
+    token = request.headers.get("Authorization", "").removeprefix("Bearer ")
+    return hashlib.sha256(token.encode()).hexdigest() == os.environ.get(TOKEN_DIGEST)
 
 
 def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
@@ -62,8 +68,7 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
 
     @app.post("/faultlab/addresses")
     def addresses() -> Response:
-        token = request.headers.get("Authorization", "").removeprefix("Bearer ")
-        if hashlib.sha256(token.encode()).hexdigest() != os.environ.get(TOKEN_DIGEST):
+        if not _has_token():
             return Response("only the operator may change a load's addresses\n", status=403)
         try:
             current = msgspec.json.decode(request.get_data(), type=dict[str, str | None])
@@ -73,6 +78,13 @@ def add_routes(coordinator: Coordinator[Any], environment: Environment) -> None:
             return Response(f"not an IP address: {wrong[0]!r}\n", status=400)
         coordinator.relocate(current)
         return Response("{}", status=202, mimetype="application/json")
+
+    @app.get("/faultlab/responses")
+    def responses() -> Response:
+        if not _has_token():
+            return Response("only the operator may read response bodies\n", status=403)
+        samples = merge_samples(sample for report in coordinator.reports() for sample in report.responses)
+        return Response(msgspec.json.encode(samples), mimetype="application/json")
 
     @app.get("/faultlab/history")
     def history() -> Response:

@@ -10,6 +10,7 @@ import msgspec
 
 from faultlab.contract.load import LoadConfig, LoadPace, LoadWindow
 from faultlab.contract.member import PeerAddress
+from faultlab.contract.responses import ResponseSample
 from faultlab.history.events import Event
 from faultlab.history.reading import read_events
 from faultlab.load.client import Client, OperationResult
@@ -55,6 +56,8 @@ class BaseWorker(ABC):
         self._schedule = Schedule(config.arrival, workers=workers)
         self._changed_ns: int | None = None
         """When the users or the rate last changed."""
+        self.responses: list[ResponseSample] = []
+        """Samples of a service's error responses. Empty until the worker has drained."""
         self.setup_ended_ns: int | None = None
         """When a user first began a task or a request. Only a load on a service sets it."""
         self.drained = False

@@ -12,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
+from faultlab.contract.responses import ResponseSample
 from faultlab_operator.children.ownership import is_terminating
 from faultlab_operator.common.containers import container_statuses
 from faultlab_operator.common.controllers import workload_of
@@ -24,6 +25,7 @@ from faultlab_operator.loads.pod import load_pod_name
 from faultlab_operator.runs.diagnostics import ContainerLog, WithheldReason
 from faultlab_operator.scenario.diagnostics.log_masking import build_mask, fetch_load_secrets, mask_lines
 from faultlab_operator.scenario.diagnostics.log_reader import LogReader, ReaderContext
+from faultlab_operator.scenario.diagnostics.responses import fetch_samples, save_responses
 from faultlab_operator.scenario.diagnostics.scope import Scope
 from faultlab_operator.scenario.diagnostics.storage import save_containers, save_logs
 from faultlab_operator.scenario.diagnostics.terminations import TerminationLog, find_ended_instances
@@ -64,6 +66,7 @@ class DiagnosticsCollector:
         self._withheld: defaultdict[WithheldReason, set[str]] = defaultdict(set)
         self._load_pod: Object | None = None
         self._load_secrets: list[str] | None = None
+        self._responses: list[ResponseSample] | WithheldReason = []
         self._listed_systems: set[Key] | None = None
         self._explained_count = 0
         self._changed = asyncio.Event()
@@ -99,6 +102,11 @@ class DiagnosticsCollector:
             return "unavailable"
         owns_all = len(self._pods) < MAX_PODS and all(self._pods[uid].is_owned for uid in self._responders)
         return None if owns_all and self._scope.owns_load_route() else "noConsent"
+
+    async def collect_responses(self) -> None:
+        """Fetches the error responses of a finished load, if that is permitted. `finish` stores them."""
+        withheld, name = await self.check_responses(), load_name(self._scenario)
+        self._responses = withheld or await fetch_samples(self._services, self._namespace, name)
 
     async def finish(self, secrets: Secrets, *, read_rest: bool = True) -> None:
         """Ends the collection and writes the files. Later calls do nothing."""
@@ -256,4 +264,5 @@ class DiagnosticsCollector:
                 )
         terminations = [record for record in self._terminations.build_records() if record.pod_uid in pods]
         save_containers(self._directory, terminations, self._withheld)
+        save_responses(self._directory, self._responses, mask)
         save_logs(self._directory, logs)

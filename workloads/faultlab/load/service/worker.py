@@ -20,6 +20,7 @@ from faultlab.load.service.long_requests import LongRequests
 from faultlab.load.service.old_connections import REPORT_LAG_NS, OldConnections
 from faultlab.load.service.outcomes import failure, is_unanswered, rejection
 from faultlab.load.service.recorder import Ended, Lane, RequestRecorder
+from faultlab.load.service.responses import Body, ResponseSampler, get_buffered_body
 from faultlab.load.service.settings import STOP_TIMEOUT_S
 from faultlab.load.service.user_log import UserLog
 from faultlab.load.worker import SETTLED_AFTER_NS, BaseWorker
@@ -61,6 +62,8 @@ class UserState(msgspec.Struct):
     """The outcome of that task's latest request."""
     latest: Ended | None = None
     """That request, as the recorder got it."""
+    body: Body | None = None
+    """The body of its response, which the task may still reject by raising an exception."""
     error: tuple[BaseException, Raised] | None = None
     """That task's latest exception, with its entry in the log."""
 
@@ -117,6 +120,8 @@ class ServiceWorker(BaseWorker):
         self._open: set[Request] = set()
         self._first_error: tuple[int, str] | None = None
         self._has_requested = False
+        self._keeps_bodies = config.held_back and config.response_bodies is not False
+        self._sampler = ResponseSampler()
         self.reporting: dict[Any, Request] = {}
         """The request that the next event of a greenlet is about."""
         self._connections = OldConnections(config.members[0].host, config.members[0].client_port)
@@ -198,7 +203,8 @@ class ServiceWorker(BaseWorker):
         request.method, request.name = request_type, name
         self._has_requested = True
         self._connections.requested(greenlet, earliest_ns, end_ns, succeeded=outcome == "ok")
-        self._record(request, end_ns, outcome, status, member, error)
+        body = get_buffered_body(response, status) if status and self._keeps_bodies else None
+        self._record(request, end_ns, outcome, status, member, error, body)
 
     def unreported(self, request: Request, error: BaseException | None) -> None:
         """Records a request of which Locust fires no event. `error` is what its `with` block raised."""
@@ -268,6 +274,7 @@ class ServiceWorker(BaseWorker):
         for user in self._users.values():
             self.cut_off_wait(user)
         self.recorder.flush()
+        self.responses = self._sampler.build_samples()
         self.drained = True
 
     def finish(self) -> None:
@@ -319,6 +326,8 @@ class ServiceWorker(BaseWorker):
             text = rejection(error, explained)
             if user.latest is None or not self.recorder.reject(user.latest, text):
                 self._record(Request(TASK, name, user, now_ns - 1), now_ns, "fail", error=text)
+            else:
+                self._sample_response(user, text)
         user.after = "failure"
         return entry
 
@@ -330,6 +339,7 @@ class ServiceWorker(BaseWorker):
         status: int | None = None,
         member: Any = None,
         error: str | None = None,
+        body: Body | None = None,
     ) -> None:
         user = request.user
         user.waiting = None
@@ -340,6 +350,14 @@ class ServiceWorker(BaseWorker):
             )  # fmt: skip
             user.active_ns, user.after = end_ns, "success" if outcome == "ok" else "failure"
             self.recorder.ended.append(user.latest)
+            user.body = body
+            if error:
+                self._sample_response(user, error)
+
+    def _sample_response(self, user: UserState, error: str) -> None:
+        if user.latest is not None and user.body is not None:
+            _, method, name, *_ = user.latest
+            self._sampler.add(f"{method} {name}", error, user.body)
 
     def _record_hung(self, request: Request) -> None:
         now_ns = _now()

@@ -1,5 +1,6 @@
 """A small web service on the loopback interface, for loads with a locustfile."""
 
+import gzip
 import ssl
 import threading
 from collections.abc import Iterator
@@ -13,7 +14,7 @@ SLOW_S = 1.2
 
 class Service(ThreadingHTTPServer):
     """`/hang` never answers, `/slow` does late, `/broken` with 503, `/drop` hangs up, `/half` never sends its
-    body; all else is 200."""
+    body, `/gzip/STATUS` sends a compressed one; all else is 200."""
 
     request_queue_size = 128
 
@@ -40,6 +41,14 @@ class _Handler(BaseHTTPRequestHandler):
             self.server.closing.wait(SLOW_S if self.path == "/slow" else 120)
         if self.path in ("/hang", "/drop"):
             self.close_connection = True
+            return
+        if self.path.startswith("/gzip/"):
+            body = gzip.compress(b"sold out password=zebra-4711")
+            self.send_response(int(self.path.removeprefix("/gzip/")))
+            self.send_header("Content-Encoding", "gzip")
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
             return
         self.send_response(503 if self.path == "/broken" else 200)
         if self.path == "/login":

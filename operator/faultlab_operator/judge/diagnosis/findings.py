@@ -1,0 +1,163 @@
+"""Reads the diagnostics of a run, and picks the lead for its summary."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from faultlab.contract.run import VerdictDocument
+from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.judge.availability import Window, invoked_within
+from faultlab_operator.judge.diagnosis.new_errors import Timeline, find_last_error, find_new_errors
+from faultlab_operator.judge.diagnosis.records import LogRecord, read_records
+from faultlab_operator.judge.loaded_run import RecordedRun
+from faultlab_operator.judge.steady.catalog import STEADY
+from faultlab_operator.judge.windows import first_system_change_ns
+from faultlab_operator.runs.diagnostics import (
+    Containers,
+    ErrorResponse,
+    ErrorResponses,
+    Logs,
+    Termination,
+    read_containers,
+    read_logs,
+    read_responses,
+)
+from faultlab_operator.runs.lead import Lead, LoggedError
+
+MIN_SETTLING_NS: Final = 2 * NS_PER_S
+"""Errors this soon after a heal may come from requests that began during the fault."""
+MAX_EXIT_DELAY_NS: Final = 5 * NS_PER_S
+"""How long before a container's last line the error that ended it may have been logged."""
+
+
+@dataclass(frozen=True)
+class Findings:
+    """The diagnostics of a run, and what was found in them."""
+
+    containers: Containers = field(default_factory=Containers)
+    logs: Logs = field(default_factory=Logs)
+    responses: ErrorResponses = field(default_factory=ErrorResponses)
+    records: Sequence[LogRecord] = ()
+    """The records of all containers, sorted by time."""
+    errors: Sequence[LoggedError] = ()
+    lead: Lead | None = None
+    redacted: bool = False
+
+    def redact(self) -> "Findings":
+        """Returns only what a reader without the token may see."""
+        responses = ErrorResponses(withheld=self.responses.withheld)
+        has_private_text = bool(self.records or self.responses.responses)
+        return Findings(self.containers, responses=responses, redacted=has_private_text)
+
+
+def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Findings:
+    """Analyzes the diagnostics in a run's directory. Raises RecordError if a file is damaged."""
+    containers, logs, responses = read_containers(directory), read_logs(directory), read_responses(directory)
+    records = [record for log in logs.containers for record in read_records(log)]
+    records.sort(key=lambda record: record.time_ns)
+    timeline = _build_timeline(run, verdict)
+    targets = {pod for fault in run.record.faults for pod in fault.cut_off or fault.pods or ()}
+    errors = find_new_errors(records, timeline, targets) if timeline else []
+    crashes = sorted(filter(_is_crash, containers.terminations), key=lambda crash: crash.time_ns)
+
+    quoted: list[LoggedError] = []
+    crash = response = None
+    if verdict.verdict == "Fail" and timeline:
+        crash = next((crash for crash in crashes if crash.time_ns >= timeline.onset_ns), None)
+        quoted = _pick_errors(errors, _explain_crash(crash, records))
+        response = _pick_response(responses.responses, run, timeline)
+    elif verdict.verdict != "Pass" and crashes and (not timeline or run.record.crashes):
+        # The log of the latest restart may not have been collected yet.
+        crash = next((crash for crash in reversed(crashes) if _explain_crash(crash, records)), crashes[-1])
+        quoted = _explain_crash(crash, records)
+    withheld = None
+    if not quoted and (crash or verdict.verdict == "Fail"):
+        withheld = next((missing.reason for missing in containers.withheld_logs), None)
+    lead = None
+    if quoted or crash or response or withheld:
+        lead = Lead(verdict.started_at, tuple(quoted), crash, response, withheld)
+    errors = [*quoted, *(error for error in errors if error not in quoted)]
+    return Findings(containers, logs, responses, records, errors, lead)
+
+
+def _build_timeline(run: RecordedRun, verdict: VerdictDocument) -> Timeline | None:
+    """Returns None for a run whose clients never began."""
+    record, operations = run.record, run.operations
+    if record.load_started_at is None or not operations:
+        return None
+    zero_ns = wall_ns(record.load_started_at)
+    load_ns, end_ns = zero_ns + operations[0].start, zero_ns + operations[-1].start
+    onsets = [wall_ns(fault.onset) for fault in record.faults if fault.onset]
+    if (change_ns := first_system_change_ns(record)) is not None:
+        onsets.append(zero_ns + change_ns)
+    if not onsets:
+        return Timeline(load_ns)
+
+    harmful_ns, settled_ns = min(onsets), None
+    if len(onsets) > 1 and any(check.result == "fail" and check.check in STEADY for check in verdict.checks):
+        for operation in invoked_within(operations, Window(harmful_ns - zero_ns, end_ns - zero_ns)):
+            if operation.outcome != "ok":
+                harmful_ns = max(onset for onset in onsets if onset <= zero_ns + operation.start)
+                break
+    if heals := [wall_ns(fault.healed_at) for fault in record.faults if fault.healed_at]:
+        settled_ns = max(heals) + max(MIN_SETTLING_NS, (end_ns - max(heals)) // 2)
+    return Timeline(load_ns, min(onsets), harmful_ns, settled_ns)
+
+
+def _is_crash(termination: Termination) -> bool:
+    if termination.cause == "exited":
+        return not termination.pod_removed
+    return termination.cause != "fault"
+
+
+def _explain_crash(crash: Termination | None, records: Sequence[LogRecord]) -> list[LoggedError]:
+    """Returns the last error of a container that exited by itself or never started up, if it logged any."""
+    if crash is None or crash.cause not in ("exited", "startupProbe"):
+        return []
+    container = crash.pod, crash.pod_uid, crash.container, crash.instance
+    own = [
+        record
+        for record in records
+        if (record.log.pod, record.log.pod_uid, record.log.container, record.log.instance) == container
+    ]
+    last = [record for record in own if record.time_ns >= own[-1].time_ns - MAX_EXIT_DELAY_NS]
+    return [find_last_error(last)] if last else []
+
+
+def _pick_errors(errors: Sequence[LoggedError], fatal: list[LoggedError]) -> list[LoggedError]:
+    """Returns the best error, and the one that ended a container or outlasted the faults if that differs.
+
+    Both matter when the first breaks something for good, such as a pool that loses a connection each time.
+    """
+    if not errors:
+        return fatal
+    best = errors[0]
+    lasting = next((error for error in errors if error.timing == "persists"), best)
+    for crash in fatal:
+        if crash.frame:
+            lasting = next((error for error in errors if error.frame == crash.frame), lasting)
+    if lasting is best:
+        return [best]
+    return [best, lasting] if best.frame and not lasting.frame else [lasting, best]
+
+
+def _pick_response(
+    responses: Sequence[ErrorResponse], run: RecordedRun, timeline: Timeline
+) -> ErrorResponse | None:
+    """Returns the latest response, except for the kinds of failure that also occurred before the faults."""
+    if not responses or run.record.load_started_at is None:
+        return None
+    baseline = Window(0, timeline.onset_ns - wall_ns(run.record.load_started_at))
+    known = {
+        (operation.key, operation.error)
+        for operation in invoked_within(run.operations, baseline)
+        if operation.error and (operation.completed or baseline.end_ns) < baseline.end_ns
+    }
+    known_errors = {error for _, error in known}
+    new = [
+        response
+        for response in responses
+        if response.time_ns >= timeline.onset_ns and (response.endpoint, response.error) not in known
+    ]
+    return max(new, key=lambda response: (response.error not in known_errors, response.time_ns), default=None)

@@ -1,0 +1,145 @@
+"""Reads the severity and the message of a log record in plain text, JSON or logfmt."""
+
+import re
+from collections.abc import Mapping, Sequence
+from enum import IntEnum
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from faultlab_operator.judge.diagnosis.stack_traces import parse_stack_trace
+from faultlab_operator.runs.decoding import decode_stored
+from faultlab_operator.runs.lead import Frame
+
+MAX_MESSAGE_LENGTH: Final = 500
+MAX_PREFIX_LENGTH: Final = 120
+"""How far into a line its level may be."""
+
+ACCESS_LOG: Final = re.compile(r' HTTP/[\d.]++" \d{3}\b')
+
+_ERRORS: Final = ("error", "err", "fatal", "critical", "crit", "panic", "severe", "emerg", "alert")
+_WARNINGS: Final = ("warning", "warn")
+_LEVELS: Final = "|".join((*_ERRORS, *_WARNINGS, "info", "debug", "trace", "notice", "log"))
+_LEVEL: Final = re.compile(rf"\b({_LEVELS.upper()})\b|[\[\t]({_LEVELS}) *+[\]\t]|^({_LEVELS})(?: error)?:")
+_KLOG_OR_REDIS: Final = re.compile(r"([IWEF])\d{4} [^\]]++\] |\d++:[MSCX] \d++ \w++ \d++ [\d:.]++ ([#*.-]) ")
+_SHORT_LEVELS: Final = {"E": "error", "F": "fatal", "W": "warning", "#": "warning"}
+_TIMESTAMP: Final = re.compile(r"^\[?\d{4}[-/]\d\d[-/]\d\d[T ][\d:.,+Z-]++\]? *")
+_EXCEPTION_NAME: Final = re.compile(r"(?:Error|Exception)[:(]|[a-z](?:Error|Exception|Timeout)\b(?![=\"])")
+_TROUBLE: Final = re.compile(
+    r"\b(?:error|exception|fail(?:ed|ure)|fatal|panic|refused|timed out|timeout|cannot|could not|unable to"
+    r"|exhausted|unavailable|deadlock|leak(?:ed)?|out of memory|too many|giving up|retrying)\b(?![=/\"])"
+)
+_LOGFMT_FIELD: Final = re.compile(r'(?<!\S)([\w.]++)=(?:"((?:[^"\\]|\\.)*)"|(\S*))')
+_LEVEL_KEYS: Final = ("level", "levelname", "severity", "lvl", "log.level")
+_MESSAGE_KEYS: Final = ("msg", "message", "event")
+_ERROR_KEYS: Final = ("error", "err", "error.message", "exception", "exc_info")
+_STACK_KEYS: Final = ("stack", "stacktrace", "stack_trace", "error.stack_trace", "traceback")
+_STATUS: Final = re.compile(r'(?:status|code|HTTP|Error|returned|\d")\W{1,3}([1-5]\d\d)\b')
+_VARIABLE: Final = re.compile(r"""(?<![\w-])[A-Za-z_-]*+\d[\w.-]*|'[^\s']*+'|"[^\s"]*+"(?!:)""")
+
+
+class Severity(IntEnum):
+    """How likely a record is to explain a failure."""
+
+    INFO = 0
+    WARNING = 1
+    ERROR = 2
+    STACK_TRACE = 3
+    APPLICATION_TRACE = 4
+
+
+class Message(NamedTuple):
+    """What a log record says, in one line."""
+
+    severity: Severity
+    text: str
+    frame: Frame | None = None
+    embedded_trace: str = ""
+    """The stack trace in a field of a structured record, unescaped."""
+
+
+def parse_message(lines: Sequence[str]) -> Message:
+    """Summarizes a record, which has at least one line."""
+    fields = _parse_fields(lines[0])
+    severity, text, embedded = _read_fields(fields) if fields else (*_read_plain(lines[0]), "")
+    text, frame = text or lines[0], None
+    if trace := parse_stack_trace(embedded.splitlines() or lines):
+        text, frame = _TIMESTAMP.sub("", trace.exception) or text, trace.frame
+        is_complete = bool(trace.exception) or severity > Severity.INFO
+        severity = Severity.APPLICATION_TRACE if frame and is_complete else Severity.STACK_TRACE
+    return Message(severity, text[:MAX_MESSAGE_LENGTH], frame, embedded)
+
+
+def normalize(text: str) -> str:
+    """Returns a key that is equal for messages which differ only in ids, numbers, times or quoted words.
+
+    HTTP statuses are kept, because a 503 is news in a log that has always had 404s.
+    """
+    return " ".join([_VARIABLE.sub("#", text), *_STATUS.findall(text)])
+
+
+def has_log_prefix(line: str) -> bool:
+    """Returns whether a logger wrote this line as the start of a record."""
+    return bool(line.startswith("{") or _TIMESTAMP.match(line) or _LEVEL.match(line))
+
+
+def _read_plain(line: str) -> tuple[Severity, str]:
+    if ACCESS_LOG.search(line):
+        return Severity.INFO, line  # The history already has the statuses.
+    if match := _KLOG_OR_REDIS.match(line):
+        level, text = _SHORT_LEVELS.get(match[1] or match[2], "info"), line[match.end() :]
+    elif match := _LEVEL.search(line, 0, MAX_PREFIX_LENGTH):
+        level, text = match[match.lastindex or 0].lower(), _TIMESTAMP.sub("", line)
+        if not any(map(str.islower, line[: match.start()])):
+            text = line[match.start() :]  # Only times and process ids precede the level.
+            if line.count("[", 0, match.start()) > line.count("]", 0, match.start()):
+                text = f"[{text}"
+    else:
+        level, text = "", _TIMESTAMP.sub("", line)
+    return _rate(level, text), text
+
+
+def _rate(level: str, text: str) -> Severity:
+    if level in _ERRORS:
+        return Severity.ERROR
+    if _EXCEPTION_NAME.search(text):
+        # Celery, for one, logs the exception behind a retry at INFO.
+        return Severity.WARNING if level else Severity.ERROR
+    if level in _WARNINGS or (not level and _TROUBLE.search(text.lower())):
+        return Severity.WARNING
+    return Severity.INFO
+
+
+def _parse_fields(line: str) -> dict[str, Any]:
+    if line.startswith("{"):
+        try:
+            return decode_stored(line.encode(), dict[str, Any])
+        except msgspec.DecodeError:
+            # A long record is truncated, usually within its stack trace.
+            pairs = re.findall(r'"([\w.]++)": ?(?:"((?:[^"\\]|\\.)*)|(\d++))', line)
+    elif "level=" in line or "lvl=" in line:
+        pairs = _LOGFMT_FIELD.findall(line) if _LOGFMT_FIELD.match(line) else []
+    else:
+        return {}
+    return {
+        name: bare or quoted.replace("\\n", "\n").replace("\\t", "\t").replace('\\"', '"')
+        for name, quoted, bare in pairs
+    }
+
+
+def _read_fields(fields: Mapping[str, Any]) -> tuple[Severity, str, str]:
+    """Returns the severity, the message and the stack trace of a structured record."""
+    level = next((str(fields[key]).lower() for key in _LEVEL_KEYS if key in fields), "")
+    level = {"40": "warning", "50": "error", "60": "fatal"}.get(level, level)  # pino and bunyan
+    parts, traces = [], []
+    for key in (*_MESSAGE_KEYS, *_ERROR_KEYS, *_STACK_KEYS):
+        value = fields.get(key)
+        if isinstance(value, dict):
+            value = next((value[name] for name in (*_STACK_KEYS, "message") if name in value), None)
+        if isinstance(value, str) and value:
+            if key not in _STACK_KEYS:
+                parts.append(value.partition("\n")[0])
+            if "\n" in value:
+                traces.append(value)
+    text = ": ".join(parts)
+    return _rate(level, text), text, "\n".join(traces)

@@ -1,0 +1,99 @@
+"""Finds the errors that containers logged since the first fault and not before it, and ranks them."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from typing import Final, NamedTuple
+
+from faultlab_operator.judge.diagnosis.messages import Severity
+from faultlab_operator.judge.diagnosis.records import LogRecord
+from faultlab_operator.runs.lead import LoggedError, Timing
+
+MAX_ERRORS: Final = 100
+
+
+class Timeline(NamedTuple):
+    """The wall times that decide whether an error is new, and whether it persists."""
+
+    load_ns: int
+    """When the clients began. Errors before that belong to the system's startup."""
+    fault_ns: int | None = None
+    """When the first fault or change began."""
+    harmful_fault_ns: int = 0
+    """When the fault began under which requests first failed."""
+    settled_ns: int | None = None
+    """An error after this time has outlasted the last fault."""
+
+    @property
+    def onset_ns(self) -> int:
+        """The time from which errors count."""
+        return self.load_ns if self.fault_ns is None else self.fault_ns
+
+
+def find_new_errors(records: Sequence[LogRecord], timeline: Timeline, targets: set[str]) -> list[LoggedError]:
+    """Returns up to MAX_ERRORS errors, the best lead first. `targets` are the pods that faults hit."""
+    target_workloads = {_get_workload(record) for record in records if record.log.pod in targets}
+    ranked = []
+    for occurrences in _group_errors(records):
+        earlier = [record for record in occurrences if record.time_ns < timeline.onset_ns]
+        later = occurrences[len(earlier) :]
+        if not later or (earlier and not _were_startup_errors(earlier, later, timeline)):
+            continue
+        timing: Timing = "withLoad" if timeline.fault_ns is None else "withFault"
+        if timeline.settled_ns is not None and later[-1].time_ns >= timeline.settled_ns:
+            timing = "persists"
+        first = later[0]
+        # A database that was killed or cut off is expected to complain.
+        is_expected = _get_workload(first) in target_workloads and first.message.severity <= Severity.ERROR
+        was_harmless = later[-1].time_ns < timeline.harmful_fault_ns
+        rank = was_harmless, is_expected, -first.message.severity, first.time_ns
+        ranked.append((rank, later, timing))
+    ranked.sort(key=lambda entry: entry[0])
+    return [_summarize(later, timing) for _, later, timing in ranked[:MAX_ERRORS]]
+
+
+def find_last_error(records: Sequence[LogRecord]) -> LoggedError:
+    """Returns the last of the most severe errors of a container that exited, or else its last record."""
+    groups = _group_errors(records) or [[records[-1]]]
+    last = max(groups, key=lambda group: (group[-1].message.severity, group[-1].time_ns))
+    return _summarize(last, "beforeExit")
+
+
+def _group_errors(records: Iterable[LogRecord]) -> list[list[LogRecord]]:
+    groups: defaultdict[object, list[LogRecord]] = defaultdict(list)
+    for record in records:
+        if record.message.severity > Severity.INFO:
+            key = _get_workload(record), record.log.container, record.pattern, record.message.frame
+            groups[key].append(record)
+    return list(groups.values())
+
+
+def _get_workload(record: LogRecord) -> str:
+    return record.log.workload or record.log.pod
+
+
+def _were_startup_errors(
+    earlier: Sequence[LogRecord], later: Sequence[LogRecord], timeline: Timeline
+) -> bool:
+    """Tells a service that had to wait for its database from one that prints a complaint at every start."""
+    if earlier[-1].time_ns >= timeline.load_ns:
+        return False
+    return later[0].message.frame is not None or any(
+        record.log.lines[0].time_ns < timeline.onset_ns for record in later
+    )
+
+
+def _summarize(occurrences: Sequence[LogRecord], timing: Timing) -> LoggedError:
+    first = occurrences[0]
+    logs = {id(record.log): record.log for record in occurrences}.values()
+    return LoggedError(
+        message=first.message.text,
+        frame=first.message.frame,
+        text=first.text,
+        pods=tuple(dict.fromkeys(log.pod for log in logs)),
+        container=first.log.container,
+        count=len(occurrences),
+        first_ns=first.time_ns,
+        last_ns=occurrences[-1].time_ns,
+        timing=timing,
+        log_was_cut=any(log.cut_after or any(line.cut_before for line in log.lines) for log in logs),
+    )

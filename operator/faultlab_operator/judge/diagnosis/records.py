@@ -1,0 +1,104 @@
+"""Groups the lines of a container's log into records, so that a stack trace counts once."""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.judge.diagnosis.messages import (
+    ACCESS_LOG,
+    Message,
+    Severity,
+    has_log_prefix,
+    normalize,
+    parse_message,
+)
+from faultlab_operator.judge.diagnosis.stack_traces import PYTHON_EXCEPTION, PYTHON_HEADER
+from faultlab_operator.runs.diagnostics import ContainerLog, LogLine
+
+MAX_PAUSE_NS: Final = 2 * NS_PER_S
+"""The longest pause between two lines of one record."""
+MAX_EXCEPTION_LINES: Final = 8
+"""The longest message of an exception in the middle of a Python chain."""
+
+_COLOR: Final = re.compile(r"\x1b\[[\d;]*m")
+_CHAIN: Final = ("During handling of the above exception", "The above exception was the direct cause")
+_CONTINUATIONS: Final = (*_CHAIN, "Caused by: ", "goroutine ", "[signal ", "}", "[SQL: ", "(Background on ")
+_POSTGRES_DETAIL: Final = re.compile(r"(?:DETAIL|HINT|STATEMENT|CONTEXT):  ")
+
+
+class LogRecord(NamedTuple):
+    """One message of a container, with all its lines."""
+
+    time_ns: int
+    log: ContainerLog
+    text: str
+    message: Message
+    pattern: str
+    """Equal for the repetitions of a message."""
+
+
+def read_records(log: ContainerLog) -> list[LogRecord]:
+    """Returns the records of a log, in the order of their first lines."""
+    records = []
+    for time_ns, lines in sorted(_group_lines(log.lines), key=lambda group: group[0]):
+        message = parse_message(lines)
+        text = "\n".join([*lines, message.embedded_trace]).rstrip()
+        records.append(LogRecord(time_ns, log, text, message, normalize(message.text)))
+    return records
+
+
+def _group_lines(lines: Sequence[LogLine]) -> Iterator[tuple[int, list[str]]]:
+    remaining: list[tuple[int, bool]] = []
+    texts, is_cut = [], False
+    for line in lines:
+        text = _COLOR.sub("", line.text) + (" …" if line.truncated else "")
+        is_cut |= line.cut_before
+        if ACCESS_LOG.search(text):
+            # Another thread or stream may write this in the middle of a stack trace.
+            yield line.time_ns, [text]
+        else:
+            remaining.append((line.time_ns, is_cut))
+            texts.append(text)
+            is_cut = False
+
+    record: list[str] = []
+    start_ns = last_ns = 0
+    for index, (time_ns, is_cut) in enumerate(remaining):
+        if record and (is_cut or time_ns - last_ns > MAX_PAUSE_NS):
+            yield start_ns, record
+            record = []
+        text, last_ns = texts[index], time_ns
+        if record and _continues(record, text, texts[index + 1 : index + 1 + MAX_EXCEPTION_LINES]):
+            record.append(text)
+        elif text.strip():
+            if record:
+                yield start_ns, record
+            start_ns, record = time_ns, [text]
+    if record:
+        yield start_ns, record
+
+
+def _continues(record: Sequence[str], line: str, following: Sequence[str]) -> bool:
+    if line.endswith(PYTHON_HEADER) and not line.lstrip().startswith("|"):
+        return any(previous.startswith(_CHAIN) for previous in record[-2:]) or _announces_trace(record)
+    if not line or line[0] in " \t" or line.startswith(_CONTINUATIONS) or _POSTGRES_DETAIL.search(line):
+        return True
+    if has_log_prefix(line):
+        return False
+    next_line = following[0] if following else ""
+    if next_line.startswith(("\tat ", "    at ")):
+        return _announces_trace(record)
+    if next_line.startswith("\t") and ".go:" in next_line:
+        return True
+    if record[-1].startswith("  ") and PYTHON_EXCEPTION.match(line):
+        return any(previous.startswith('  File "') for previous in record[-2 * MAX_EXCEPTION_LINES :])
+    for later in following:
+        if later.endswith(PYTHON_HEADER) or later.startswith(_CHAIN):
+            return later.startswith(_CHAIN)
+    return False
+
+
+def _announces_trace(record: Sequence[str]) -> bool:
+    """Returns whether the record is a message such as `ERROR Exception on /`, without a trace yet."""
+    return len(record) <= 2 and parse_message(record).severity in (Severity.WARNING, Severity.ERROR)

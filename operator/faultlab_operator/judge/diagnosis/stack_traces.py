@@ -1,0 +1,107 @@
+"""Finds the exception and the innermost application frame in a Python, JVM, Node.js or Go stack trace."""
+
+import re
+from collections.abc import Sequence
+from functools import lru_cache
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from faultlab_operator.runs.lead import Frame
+
+PYTHON_HEADER: Final = "Traceback (most recent call last):"
+PYTHON_EXCEPTION: Final = re.compile(r"[A-Za-z_][\w.<>]*+(?::|$)")
+
+_GROUP_MARGIN: Final = re.compile(r"^ ++\| ?")
+_PYTHON_FRAME: Final = re.compile(r' ++File "([^"]++)", line (\d{1,9})(?:, in (.+))?')
+_JVM_FRAME: Final = re.compile(r"\s++at (?:[^\s/(]*+/){0,2}([\w.$<>]++)\(([\w$.-]++):(\d{1,9})\)")
+_NODE_FRAME: Final = re.compile(r"\s++at (?:async )?(?:([^()]{1,200}) \()?([^\s()]+?):(\d{1,9}):\d+")
+_GO_FRAME: Final = re.compile(r"\s++(\S+\.go):(\d{1,9})")
+_LIBRARY_PATH: Final = re.compile(
+    r"(?:site|dist)-packages/|/lib(?:64)?/python\d|^<(?!string>|stdin>)|node_modules/|^node:|^internal/"
+    r"|/pkg/mod/|/vendor/|@v\d"
+)
+_JVM_LIBRARY: Final = re.compile(
+    r"(?:javax?|jakarta|jdk|sun|kotlinx?|scala|akka|reactor|okhttp3|okio|feign|redis|software\.amazon"
+    r"|com\.(?:sun|zaxxer|mysql|mongodb|google|fasterxml|rabbitmq|amazonaws)"
+    r"|io\.(?:netty|grpc|lettuce|vertx|quarkus|micronaut|micrometer|undertow|ktor|opentelemetry)"
+    r"|org\.(?:apache|springframework|hibernate|postgresql|mariadb|eclipse|jboss|glassfish|mybatis|jooq))\."
+)
+_GO_LIBRARY: Final = re.compile(
+    r"(?:created by )?(?:panic|runtime|net|sync|internal|database|encoding|reflect|io|os|bufio|context|log"
+    r"|crypto|html|text|time|strings|bytes|strconv|fmt)(?:[./]|$)"
+)
+
+
+class StackTrace(NamedTuple):
+    """The part of a stack trace that a summary quotes."""
+
+    exception: str
+    """Empty if the log message names the error, as in Go, or if the trace is incomplete."""
+    frame: Frame | None
+    """None if all frames are in libraries."""
+
+
+def parse_stack_trace(lines: Sequence[str]) -> StackTrace | None:
+    """Returns None if the lines contain no stack frame."""
+    if len(lines) < 2:
+        return None
+    return _parse_python(lines) or _parse_jvm_or_node(lines) or _parse_go(lines)
+
+
+@lru_cache(maxsize=1024)
+def _is_library(path: str) -> bool:
+    return _LIBRARY_PATH.search(path) is not None
+
+
+def _parse_python(lines: Sequence[str]) -> StackTrace | None:
+    """Of a chain or a group, picks the last exception that passed through the application's code."""
+    traces: list[StackTrace] = []
+    frame, in_stack = None, False
+    unframed = [_GROUP_MARGIN.sub("", line) if "|" in line else line for line in lines]
+    for line, following in pairwise([*unframed, ""]):
+        if match := _PYTHON_FRAME.match(line):
+            in_stack = True
+            if not _is_library(match[1]):
+                code = following.strip() if following.startswith("    ") else ""
+                frame = Frame(match[1], int(match[2]), match[3] or "", code)
+        elif in_stack and PYTHON_EXCEPTION.match(line):
+            if traces and "ExceptionGroup" in traces[-1].exception:
+                # A group's own message says nothing, but its frame shows where the task was awaited.
+                group = traces.pop()
+                frame = frame or group.frame
+            traces.append(StackTrace(line, frame))
+            frame, in_stack = None, False
+    if not traces:
+        return StackTrace("", frame) if in_stack else None
+    return next((trace for trace in reversed(traces) if trace.frame), traces[-1])
+
+
+def _parse_jvm_or_node(lines: Sequence[str]) -> StackTrace | None:
+    """Picks the root cause, which is printed last. Its frames may be elided as those of its wrapper."""
+    exception, frame, has_stack, needs_frame = "", None, False, True
+    for line in lines:
+        text = line.strip()
+        if line.startswith("Caused by: ") or text.startswith("[cause]: "):
+            exception, needs_frame = text.partition(": ")[2], True
+        elif match := _JVM_FRAME.match(line):
+            has_stack = True
+            if needs_frame and not _JVM_LIBRARY.match(match[1]):
+                frame, needs_frame = Frame(match[2], int(match[3]), match[1].rpartition(".")[2]), False
+        elif match := _NODE_FRAME.match(line):
+            has_stack = True
+            if needs_frame and not _is_library(match[2]):
+                frame, needs_frame = Frame(match[2], int(match[3]), match[1] or ""), False
+        elif not has_stack and line[:1].strip():
+            exception = text
+    return StackTrace(exception, frame) if has_stack else None
+
+
+def _parse_go(lines: Sequence[str]) -> StackTrace | None:
+    trace = None
+    for call, location in pairwise(lines):
+        if match := _GO_FRAME.match(location):
+            function = call.rpartition("(")[0] if call.endswith(")") else call
+            if not _GO_LIBRARY.match(function) and not _is_library(match[1]):
+                return StackTrace("", Frame(match[1], int(match[2]), function.rpartition("/")[2]))
+            trace = StackTrace("", None)
+    return trace

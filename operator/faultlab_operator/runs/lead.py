@@ -1,0 +1,165 @@
+"""`lead.json`: what the summaries of a run quote from its diagnostics, and how they word it."""
+
+from pathlib import Path
+from typing import Final, Literal, NamedTuple
+
+import msgspec
+
+from faultlab.contract.labels import DIAGNOSTICS
+from faultlab.contract.run import VerdictDocument
+from faultlab_operator.common.formatting import counted, times
+from faultlab_operator.runs.decoding import decode_stored
+from faultlab_operator.runs.diagnostics import LEAD_FILE, ErrorResponse, Termination, WithheldReason
+from faultlab_operator.runs.record import replace_file
+
+MAX_QUOTE_LENGTH: Final = 300
+
+Timing = Literal["withFault", "withLoad", "persists", "beforeExit"]
+
+_TIMINGS: Final[dict[Timing, str]] = {
+    "withFault": "new since the fault",
+    "withLoad": "under load",
+    "persists": "still after the heal",
+    "beforeExit": "before it exited",
+}
+_WITHHELD: Final[dict[WithheldReason, str]] = {
+    "disabled": "the Scenario's spec.diagnostics turns them off",
+    "noConsent": f"pods that the Scenario did not create need the namespace label {DIAGNOSTICS}=enabled",
+    "forbidden": "the operator may not get pods/log",
+    "unavailable": "they could not be fetched",
+    "limit": "the run has too many containers",
+}
+_SIGNALS: Final = {2: "SIGINT", 6: "SIGABRT", 7: "SIGBUS", 9: "SIGKILL", 11: "SIGSEGV", 15: "SIGTERM"}
+
+
+class Frame(msgspec.Struct, frozen=True):
+    """One frame of a stack trace."""
+
+    file: str
+    line: int
+    function: str = ""
+    code: str = ""
+
+
+class LoggedError(msgspec.Struct, frozen=True, rename="camel"):
+    """An error that the containers of one workload logged, with all its repetitions."""
+
+    message: str
+    frame: Frame | None
+    """The innermost frame outside libraries."""
+    text: str
+    """The first occurrence, with its stack trace."""
+    pods: tuple[str, ...]
+    container: str
+    count: int
+    first_ns: int
+    last_ns: int
+    timing: Timing
+    log_was_cut: bool = False
+    """If so, `count` is a lower bound."""
+
+
+class Lead(msgspec.Struct, frozen=True, rename="camel"):
+    """Where to start looking for the cause of a failure."""
+
+    started_at: str
+    """Identifies the run, since an output folder may be reused."""
+    errors: tuple[LoggedError, ...] = ()
+    termination: Termination | None = None
+    response: ErrorResponse | None = None
+    withheld_logs: WithheldReason | None = None
+
+
+class Quote(NamedTuple):
+    """One part of a lead, as unescaped text."""
+
+    label: str
+    text: str
+    details: tuple[str, ...] = ()
+
+
+def write_lead(directory: Path, lead: Lead | None) -> None:
+    """Replaces the file atomically, or removes it if there is no lead. Raises OSError."""
+    if lead is None:
+        (directory / LEAD_FILE).unlink(missing_ok=True)
+    else:
+        replace_file(directory / LEAD_FILE, msgspec.json.format(msgspec.json.encode(lead), indent=2))
+
+
+def read_quotes(directory: Path, verdict: VerdictDocument) -> list[Quote]:
+    """Returns the lead of this run, if it has one. A damaged file yields a quote that says so."""
+    try:
+        lead = decode_stored((directory / LEAD_FILE).read_bytes(), Lead)
+    except FileNotFoundError:
+        return []
+    except (OSError, msgspec.DecodeError) as error:
+        return [Quote("Lead", f"{LEAD_FILE} is unreadable ({error}); `faultlab judge` writes it again")]
+    return quote_lead(lead) if lead.started_at == verdict.started_at else []
+
+
+def quote_lead(lead: Lead) -> list[Quote]:
+    """Returns the parts of a lead, the most useful first."""
+    quotes = []
+    for error in lead.errors:
+        location = [format_frame(error.frame)] if error.frame else []
+        caveat = "" if error.timing == "beforeExit" else " (a lead, not proof)"
+        quotes.append(Quote("Lead", _shorten(error.message), (*location, describe_origin(error) + caveat)))
+    if ended := lead.termination:
+        quotes.append(Quote("Ended", f"{ended.pod} ({ended.container}) {describe_termination(ended)}"))
+    if response := lead.response:
+        quotes.append(Quote("Body", _shorten(f"{response.endpoint} ({response.status}): {response.body}")))
+    if lead.withheld_logs:
+        quotes.append(Quote("Logs", f"not collected: {explain_withheld(lead.withheld_logs)}"))
+    return quotes
+
+
+def format_quotes(quotes: list[Quote]) -> list[str]:
+    """Returns the quotes as unescaped lines of plain text."""
+    lines = []
+    for quote in quotes:
+        lines += [f"{quote.label}: {quote.text}", *(f"  {detail}" for detail in quote.details)]
+    return lines
+
+
+def format_frame(frame: Frame) -> str:
+    """Returns text such as `at shop/views.py:12 in cart: pool.get()`."""
+    path = "/".join(frame.file.split("/")[-2:])
+    function = f" in {frame.function}" if frame.function else ""
+    code = f": {frame.code}" if frame.code else ""
+    return _shorten(f"at {path}:{frame.line}{function}{code}")
+
+
+def describe_origin(error: LoggedError) -> str:
+    """Says which pods logged the error, how often and when."""
+    pods = list(error.pods[:1])
+    if len(error.pods) > 1:
+        pods.append(counted(len(error.pods) - 1, "other pod"))
+    bound = "at least " if error.log_was_cut else ""
+    return f"{bound}{times(error.count)} in {' and '.join(pods)}, {_TIMINGS[error.timing]}"
+
+
+def describe_termination(termination: Termination) -> str:
+    """Returns a predicate such as `ran out of memory (exit code 137, SIGKILL)`."""
+    grace = "" if termination.grace_period_s is None else f" of {termination.grace_period_s} s"
+    cause = {
+        "exited": "stopped when its pod was removed" if termination.pod_removed else "exited",
+        "oomKilled": "ran out of memory",
+        "livenessProbe": "was stopped because its liveness probe failed",
+        "startupProbe": "was stopped because its startup probe failed",
+        "gracePeriod": f"was killed at the end of its grace period{grace}",
+        "fault": "was killed by a fault",
+    }[termination.cause]
+    details = [] if termination.exit_code is None else [f"exit code {termination.exit_code}"]
+    if termination.signal:
+        details.append(_SIGNALS.get(termination.signal, f"signal {termination.signal}"))
+    return f"{cause} ({', '.join(details)})" if details else cause
+
+
+def explain_withheld(reason: WithheldReason) -> str:
+    """Says why logs or response bodies were not collected."""
+    return _WITHHELD[reason]
+
+
+def _shorten(text: str) -> str:
+    line = " ".join(text.split())
+    return line if len(line) <= MAX_QUOTE_LENGTH else f"{line[:MAX_QUOTE_LENGTH]} …"

@@ -1,0 +1,187 @@
+"""Which error becomes the lead, and how the outputs show it. The fault lasts from 10 s to 20 s of 30 s."""
+
+import io
+from collections.abc import Iterable
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from msgspec.structs import replace
+from rich.console import Console
+
+from faultlab.contract.responses import ResponseSample
+from faultlab.contract.run import VerdictDocument
+from faultlab.masking import Masker
+from faultlab_cli.runs import job_summary, junit
+from faultlab_cli.runs.last_screen import MAX_LINES, print_last_screen
+from faultlab_cli.runs.outcome import Outcome
+from faultlab_operator.judge.diagnosis.new_errors import Timeline, find_new_errors
+from faultlab_operator.judge.diagnosis.records import read_records
+from faultlab_operator.judge_run import judge_directory
+from faultlab_operator.report.page import MAX_BYTES
+from faultlab_operator.runs.diagnostics import (
+    ContainerLog,
+    Containers,
+    LogLine,
+    Logs,
+    Termination,
+    WithheldLogs,
+    read_responses,
+    write_containers,
+    write_logs,
+)
+from faultlab_operator.runs.lead import read_quotes
+from faultlab_operator.scenario.diagnostics.responses import MAX_BODY_LENGTH, save_responses
+from faultlab_pytest.result import Result
+
+from tests.unit.operator.judge.sample import START, S
+from tests.unit.operator.judge.service_run import BEGINS, ENDS, OK, UNAVAILABLE, Answer, between, service_run
+
+EXPECT = '{check: errorRate, during: fault, atMost: "0.05"}, {check: recovered, atMost: 5s}'
+
+
+def make_trace(exception: str, line: int = 7) -> str:
+    frame = f'  File "/app/shop.py", line {line}, in cart\n    get()'
+    return f"Traceback (most recent call last):\n{frame}\n{exception}"
+
+
+def make_log(pod: str, *entries: tuple[float, str]) -> ContainerLog:
+    lines = [LogLine(START + int(at_s * S), line) for at_s, text in entries for line in text.split("\n")]
+    return ContainerLog(pod, "app", lines=tuple(lines), workload=pod.partition("-")[0])
+
+
+def rank(*logs: ContainerLog, harmful_s: int = 10) -> list[str]:
+    records = sorted(
+        (record for log in logs for record in read_records(log)), key=lambda record: record.time_ns
+    )
+    timeline = Timeline(START, START + BEGINS, START + harmful_s * S)
+    return [error.message for error in find_new_errors(records, timeline, {"db-0"})]
+
+
+def judge(folder: Path, logs: Iterable[ContainerLog], answer: Answer = UNAVAILABLE) -> VerdictDocument:
+    service_run(between(BEGINS, ENDS, answer), EXPECT).write(folder)
+    write_logs(folder, Logs(tuple(logs)))
+    return judge_directory(folder)
+
+
+def render_screen(folder: Path, verdict: VerdictDocument) -> str:
+    output = io.StringIO()
+    print_last_screen(Console(file=output), Outcome(verdict, folder))
+    return output.getvalue()
+
+
+def test_the_application_outranks_its_proxy_and_the_faults_target() -> None:
+    assert rank(
+        make_log("db-0", (10, "FATAL: shutting down")),
+        make_log("proxy-0", (11, '"GET / HTTP/1.1" 500 3'), (11, "[error] no upstream")),
+        make_log("web-0", (12, make_trace("First")), (13, make_trace("Second"))),
+    ) == ["First", "Second", "[error] no upstream", "FATAL: shutting down"]
+
+
+def test_an_error_that_any_replica_logged_before_the_fault_is_not_new() -> None:
+    assert not rank(
+        make_log("web-0", (3, make_trace("KeyError: 1"))), make_log("web-1", (12, make_trace("KeyError: 2")))
+    )
+
+
+def test_a_startup_error_counts_again_unless_it_comes_with_every_start() -> None:
+    first = make_log("web-0", (-2, "ERROR no config"), (-1, "ERROR no db"), (11, "ERROR no db"))
+    assert rank(first, make_log("web-0", (15, "ERROR no config"))) == ["ERROR no db"]
+
+
+def test_errors_of_an_earlier_harmless_fault_come_last() -> None:
+    log = make_log("web-0", (11, make_trace("Handled")), (16, "ERROR no db"))
+    assert rank(log, harmful_s=15) == ["ERROR no db", "Handled"]
+
+
+def test_the_error_that_persists_is_quoted_with_the_one_that_came_first(tmp_path: Path) -> None:
+    entries = [
+        (11, make_trace("TimeoutError")),
+        (12, make_trace("Empty: 1", 5)),
+        (29, make_trace("Empty: 2", 5)),
+    ]
+    verdict = judge(tmp_path, [make_log(pod, *entries) for pod in ("web-0", "web-1")])
+    screen = render_screen(tmp_path, verdict)
+    assert (
+        "  Lead    Empty: 1\n"
+        "          at app/shop.py:5 in cart: get()\n"
+        "          4 times in web-0 and 1 other pod, still after the heal (a lead, not proof)\n"
+        "  Lead    TimeoutError\n"
+    ) in screen
+    assert len(screen.splitlines()) <= MAX_LINES
+
+
+def test_a_fail_without_failed_requests_has_a_lead_and_a_pass_has_none(tmp_path: Path) -> None:
+    logs = [make_log("web-0", (12, "WARNING cache is slow"))]
+    failed = judge(tmp_path, logs, Answer(2 * S))
+    assert read_quotes(tmp_path, failed)[0].text == "WARNING cache is slow"
+    assert not read_quotes(tmp_path, replace(failed, started_at="2020-01-01T00:00:00Z"))
+    passed = judge(tmp_path, logs, OK)
+    assert passed.verdict == "Pass"
+    assert not read_quotes(tmp_path, passed)
+
+
+def test_a_crash_at_startup_shows_its_error(tmp_path: Path) -> None:
+    run = service_run(between(0, 0, OK), EXPECT, users=0)
+    run.record = replace(run.record, load_started_at=None, faults=(), reasons=("web-0 crashes",))
+    run.write(tmp_path)
+    write_logs(
+        tmp_path, Logs((make_log("web-0", (1, make_trace("KeyError: 'DB'")), (2, "ERROR no worker")),))
+    )
+    crashes = tuple(
+        Termination(START + (3 + restart) * S, "web-0", "app", restart, exit_code=3) for restart in (0, 1)
+    )
+    write_containers(tmp_path, Containers(crashes))
+    screen = render_screen(tmp_path, judge_directory(tmp_path))
+    assert "Lead    KeyError: 'DB'" in screen
+    assert "Ended   web-0 (app) exited (exit code 3)" in screen
+
+
+def test_diagnostics_stay_text_and_stay_out_of_public_files(tmp_path: Path) -> None:
+    hostile = "<img src=x>[/bold]\x1b[2J```"
+    save_responses(
+        tmp_path, [ResponseSample(START + ENDS, "GET /", "status: 503", 503, "", f"BODYMARK{hostile}")], str
+    )
+    verdict = judge(tmp_path, [make_log("web-0", (12, make_trace(f"LOGMARK: {hostile}")))])
+    markdown = job_summary.of_verdict(verdict, tmp_path, None, {})
+    failure = ElementTree.fromstring(junit.of_verdict(verdict, tmp_path)).findtext(".//failure", "")
+    for output in (render_screen(tmp_path, verdict), markdown, failure, str(Result(verdict, tmp_path))):
+        assert r"LOGMARK: <img src=x>[/bold]\x1b[2J" in output
+        assert "BODYMARK" in output
+    assert all(line.startswith("    ") for line in markdown.splitlines() if "<img" in line)
+    assert "<img src=x>" not in (tmp_path / "report.html").read_text()
+    for marker, source in (("LOGMARK", "logs.json"), ("BODYMARK", "responses.json")):
+        quoting = {path.name for path in tmp_path.iterdir() if marker in path.read_text()}
+        assert quoting == {source, "lead.json", "report.html"}
+    assert "faultlab report shop -n faultlab" in (tmp_path / "report-public.html").read_text()
+
+    (tmp_path / "lead.json").write_text("{")
+    assert "lead.json is unreadable" in render_screen(tmp_path, verdict)
+
+
+def test_withheld_logs_and_terminations_are_explained(tmp_path: Path) -> None:
+    killed = Termination(START + 10 * S, "db-0", "db", cause="fault")
+    oom = Termination(START + 12 * S, "web-0", "app", cause="oomKilled", exit_code=137, signal=9)
+    write_containers(tmp_path, Containers((killed, oom), (WithheldLogs("noConsent", ("web-0",)),)))
+    screen = render_screen(tmp_path, judge(tmp_path, []))
+    for output in (screen, (tmp_path / "report-public.html").read_text()):
+        assert "ran out of memory (exit code 137, SIGKILL)" in output
+        assert "faultlab.dev/diagnostics=enabled" in output
+
+
+@pytest.mark.slow
+def test_the_report_is_bounded_and_marks_what_is_missing(tmp_path: Path) -> None:
+    flood = make_log("web-0", *((12, f"ERROR {'x' * length} {'<' * 3000}") for length in range(400)))
+    repeated = make_log("web-1", *((12, f"ERROR order {number}") for number in range(50)))
+    judge(tmp_path, [replace(repeated, cut_after=True), flood])
+    report = (tmp_path / "report.html").read_text()
+    assert len(report.encode()) < MAX_BYTES
+    for note in ("did not fit", "The log was cut", "47 more like this", "at least 50 times", "stops at 100"):
+        assert note in report
+
+
+def test_the_operator_masks_a_body_before_it_truncates_it(tmp_path: Path) -> None:
+    sample = ResponseSample(0, "GET /", "status: 500", 500, "", "." * (MAX_BODY_LENGTH - 5) + "zebra-4711")
+    save_responses(tmp_path, [sample], Masker(["zebra-4711"]).mask)
+    (response,) = read_responses(tmp_path).responses
+    assert (response.body.lstrip("."), response.truncated) == ("__MAS", True)
