@@ -57,7 +57,7 @@ def render_usage_charts(run: RecordedRun, time_axis: TimeAxis) -> Markup:
         shown = [by_label[label] for label in ranking[:MAX_LINES]]
         legend = [(colour, _describe(by_label[label], resource)) for label, colour in colours.items()]
         if len(shown) > len(colours):
-            legend.append((OTHER_COLOUR, f"{len(shown) - len(colours)} more that grew less"))
+            legend.append((OTHER_COLOUR, f"{len(shown) - len(colours)} more"))
         charts.append((resource.label, legend, _draw(shown, resource, colours, time_axis)))
     return render(
         "resource_usage.html",

@@ -121,7 +121,7 @@ class KubernetesWorld:
             last_requests=run.last_periods.count(
                 scenario.spec, progress_of(scenario.status), load.status, self._services.clock.now()
             ),
-            draining=run.usage.needs_more_time(),
+            draining=run.awaits_drain(),
             holds_load=run.traffic.needs_head_start,
             awaits_relays=run.relays.holds_load,
             awaits_chatter=scenario.status.phase == "Check"

@@ -131,6 +131,7 @@ class OngoingRun:
         self._hurry = contextlib.ExitStack()
         self._load_hurried = False
         self._has_awaited_chatter = False
+        self._has_awaited_drain = False
         self._first_effects: dict[str, str] = {}
         """What each fault did when it began."""
         self._standbys: set[str] = set()
@@ -296,6 +297,14 @@ class OngoingRun:
         if waits and not self._has_awaited_chatter:
             self._has_awaited_chatter = True
             self._report("a fault met only a few messages: watching whether they go on without the load")
+        return waits
+
+    def awaits_drain(self) -> bool:
+        """Whether `noLeaks` needs the run to settle for longer. Tells the user the first time."""
+        waits = self.usage.needs_more_time()
+        if waits and not self._has_awaited_drain:
+            self._has_awaited_drain = True
+            self._report("watching whether the containers release memory, file descriptors and threads")
         return waits
 
     def _report(self, message: str) -> None:

@@ -101,6 +101,7 @@ def _may_be_backlog(growth: Growth, comparison: UsageComparison, run: RecordedRu
         return True
     # Later requests may have been cut off by the end of the load.
     operations = between(run.operations, period.start_ns, period.end_ns - period.length_ns // 2)
+    # A healthy store also refuses a compare-and-set.
     outcomes = [operation.outcome == "ok" for operation in operations if operation.f != "cas"]
     return not outcomes or not all(outcomes)
 
@@ -132,11 +133,14 @@ def _report_leaks(leaks: Sequence[Growth], comparison: UsageComparison, zero_ns:
             figures.append(Figure(f"{resource.value}Leaked", label, total, resource.unit, harm=True))
     onsets_ns = tuple(sorted(_find_onset_ns(leak) - zero_ns for leak in leaks))
     waited = duration(comparison.end_ns - comparison.healed_ns)
-    clause = f"resources were not released ({_join([_describe(leak) for leak in leaks])})"
+    workloads = few(sorted({leak.container.workload for leak in leaks}))
+    clause = f"{names(workloads)} did not release {names(sorted({leak.resource.label for leak in leaks}))}"
     details = [
         f"{_describe(leak)} (tolerance {quantity(leak.tolerance, leak.resource.unit)})" for leak in leaks
     ]
     message = f"not released within {waited} of the heal: {_join(details)}"
+    if len({leak.container.workload for leak in leaks if leak.resource is Resource.FILE_DESCRIPTORS}) > 1:
+        message += "; an unclosed connection counts at both ends, so look at the caller first"
     damage = Damage(leaks[0].amount, leaks[0].resource.unit, clause, onsets_ns)
     return CheckRecord(NO_LEAKS.name, "fail", 0, 0.0, message, damage=damage, figures=tuple(figures))
 

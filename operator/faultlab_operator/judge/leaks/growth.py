@@ -18,6 +18,7 @@ LEVEL_SAMPLES: Final = 3
 """A level rests on this many consecutive samples, so that one spike decides nothing."""
 TREND_SAMPLES: Final = 5
 MAX_SAMPLE_AGE_NS: Final = 5 * NS_PER_S
+MAX_SAMPLE_WAIT_NS: Final = 30 * NS_PER_S
 MIN_MEMORY_TOLERANCE_BYTES: Final = 32 * 2**20
 MIN_COUNT_TOLERANCE: Final = 10
 _SIZE_UNITS: Final = {"M": 10**6, "Mi": 2**20, "G": 10**9, "Gi": 2**30}
@@ -106,16 +107,16 @@ class UsageComparison:
         return growths
 
     def needs_more_time(self) -> bool:
-        """Whether a running container lacks samples or is above its tolerance, and may still drain."""
-        if self.drain_expired:
-            return False
+        """Whether a running container lacks samples or is above its tolerance and may still drain."""
+        may_await_samples = self.end_ns - self.healed_ns < MAX_SAMPLE_WAIT_NS
         for container in self.containers:
             if container.state != "running":
                 continue
-            if not self.has_final_samples(container, TREND_SAMPLES):
+            if may_await_samples and not self.has_final_samples(container, TREND_SAMPLES):
                 return True
             # One sample fewer than the judge takes, because another may arrive before the load stops.
-            if any(growth.excess > 0 for growth in self.compare(container, LEVEL_SAMPLES - 1)):
+            growths = self.compare(container, LEVEL_SAMPLES - 1)
+            if not self.drain_expired and any(growth.excess > 0 for growth in growths):
                 return True
         return False
 
