@@ -13,7 +13,7 @@ from faultlab_operator.runs.record import RunRecord
 PROBING_NS: Final = 5 * NS_PER_S
 """The time before a restart or a loss of readiness in which the probes are taken to have failed."""
 MIN_PROBE_DELAY_NS: Final = 3 * NS_PER_S
-"""By default, Kubernetes acts once three probes in a row have taken more than a second."""
+"""The delay that can fail a probe: by default, three timeouts of one second in a row."""
 OUT_OF_MEMORY: Final = "OOMKilled"
 
 

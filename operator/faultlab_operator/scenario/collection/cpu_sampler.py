@@ -26,7 +26,7 @@ MOST_READINGS: Final = 3600
 MIN_CPU_DEMAND: Final = 0.8
 """A pod is CPU-bound if it runs or waits for a CPU for this share of the time, as most do while starting."""
 MAX_CPU_BOUND_PODS: Final = 16
-"""For each reading. Those that waited longest are kept."""
+"""How many CPU-bound pods one reading names. Those that waited longest are kept."""
 
 
 class _PodUsage(NamedTuple):
