@@ -32,6 +32,7 @@ from faultlab_operator.scenario.manifests import (
     writers,
 )
 from faultlab_operator.scenario.nemesis.abilities import nothing_left
+from faultlab_operator.scenario.nemesis.plan import planned_faults
 from faultlab_operator.scenario.nemesis.recovery import Recovery
 from faultlab_operator.scenario.nemesis.targets import target_errors
 from faultlab_operator.scenario.obstacles import with_obstacles
@@ -246,7 +247,9 @@ class KubernetesWorld:
         await run.ask_nodes(nemesis, key.namespace, members)
         if run.recovery.index != index:
             run.recovery = Recovery(index)
-        if problems := run.find_serving_problems():
+        # After the last fault the settling does this waiting, at no cost to a healthy run.
+        has_next_fault = index < len(planned_faults(self._scenario.spec, self._seed))
+        if has_next_fault and (problems := run.find_serving_problems()):
             run.recovery.problem = f"{describe_members(problems)} did not serve again"
             run.report_waiting(problems)
         else:
