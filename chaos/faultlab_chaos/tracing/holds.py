@@ -185,6 +185,7 @@ class Holder:
     def __init__(self, timeout_s: float | None = None) -> None:
         self._timeout_s = timeout_s or ANSWER_S
         self._spare: subprocess.Popen[bytes] | None = None
+        self._late_spare: subprocess.Popen[bytes] | None = None
 
     def warm(self) -> None:
         """Keeps a worker ready: starting one takes longer than attaching it."""
@@ -230,7 +231,10 @@ class Holder:
                 if not worker.gone:  # Else its last lease has just expired.
                     raise
         self.warm()
-        if not self.wait_until_warm(time.monotonic() + self._timeout_s):
+        # Many faults may need the same slow worker. If each waited for it, the active leases would expire.
+        wait_s = 0.0 if self._spare is self._late_spare else self._timeout_s
+        if not self.wait_until_warm(time.monotonic() + wait_s):
+            self._late_spare = self._spare
             # The worker is kept for the next attempt, because a new worker would start just as slowly.
             raise KernelRefused("the container's tracer is still starting")
         assert self._spare is not None

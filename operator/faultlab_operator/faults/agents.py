@@ -1,6 +1,7 @@
 """The nodes' agents over HTTP: one method for each request of `faultlab_chaos.contract.wire`."""
 
 import asyncio
+import time
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 
@@ -32,7 +33,13 @@ from faultlab_operator.kube.agent_key import SECRET, AgentKey
 from faultlab_operator.kube.resources import AGENT_APP, APP_NAME
 
 REQUEST_TIMEOUT_S = 1.0
-"""Longer than an agent ever needs, and short enough that two lost requests do not end a lease."""
+"""Longer than an agent usually needs, and short enough that a lost request does not end a lease."""
+
+SLOW_REQUEST_S = 0.5
+"""An agent that takes longer to read or change its injections counts as slow."""
+
+SLOW_AGENT_TIMEOUT_S = 2.5
+"""An agent serves these requests in order, so an early retry would only wait behind the first attempt."""
 
 SEARCH_TIMEOUT_S = 3.0
 
@@ -58,6 +65,7 @@ class Agents:
         self._http = http
         self.namespace = namespace
         self._key = key
+        self._slow_nodes: set[str] = set()
 
     def pods(self) -> list[Object]:
         """The agents' pods, running or not."""
@@ -97,10 +105,10 @@ class Agents:
         return await self._ask("GET", node, "/v1/leftovers", None, Leftovers, SEARCH_TIMEOUT_S)
 
     async def put(self, node: str, wanted: WantedInjections) -> InjectionsStatus:
-        return await self._ask("PUT", node, "/v1/injections", wanted, InjectionsStatus)
+        return await self._request_injections("PUT", node, wanted)
 
     async def active(self, node: str) -> InjectionsStatus:
-        return await self._ask("GET", node, "/v1/injections", None, InjectionsStatus)
+        return await self._request_injections("GET", node, None)
 
     standing = active
     """The name in earlier releases, which the `prove` of an added fault may call."""
@@ -138,6 +146,19 @@ class Agents:
     ) -> Answer:
         """Sends any other request; `wait_ms` is the time that the agent is expected to spend on it."""
         return await self._ask("POST", node, path, body, answer, REQUEST_TIMEOUT_S + wait_ms / 1000)
+
+    async def _request_injections(
+        self, method: str, node: str, wanted: WantedInjections | None
+    ) -> InjectionsStatus:
+        timeout_s = SLOW_AGENT_TIMEOUT_S if node in self._slow_nodes else REQUEST_TIMEOUT_S
+        started_at = time.monotonic()
+        try:
+            return await self._ask(method, node, "/v1/injections", wanted, InjectionsStatus, timeout_s)
+        finally:
+            if time.monotonic() - started_at > SLOW_REQUEST_S:
+                self._slow_nodes.add(node)
+            elif wanted is not None:  # A quick read does not show that the next change will be quick.
+                self._slow_nodes.discard(node)
 
     async def _ask(
         self,

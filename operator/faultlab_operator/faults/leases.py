@@ -7,8 +7,11 @@ an agent that does not answer delays no other.
 A fault is all or nothing: where one node's lease of it ran out, it is withheld from the others until that
 node's agent is back. A partial cut would not be the requested topology.
 
-Invariants: a node always gets its complete set of injections (the agent undoes any that is missing), and a
-renewal never waits for a check, a status write or another node.
+A slow agent gets new faults one at a time. Starting many in one request can take longer than a lease. The
+first faults would then expire before the answer, and every retry would have to start them all again.
+
+Invariants: a request has all wanted injections that were sent before (the agent undoes any that is missing),
+and a renewal never waits for a check, a status write or another node.
 """
 
 import asyncio
@@ -21,7 +24,7 @@ from datetime import datetime, timedelta
 
 from faultlab_chaos.contract.wire import AnyInjection, InjectionsStatus, WantedInjections
 from faultlab_operator.core.clock import Clock
-from faultlab_operator.faults.agents import REQUEST_TIMEOUT_S, Agents
+from faultlab_operator.faults.agents import REQUEST_TIMEOUT_S, SLOW_REQUEST_S, Agents
 from faultlab_operator.faults.contract import LEASE_MS
 from faultlab_operator.faults.errors import AgentError
 
@@ -39,7 +42,7 @@ _CHEAP_S = 0.005
 _REST = 5
 """After a sync that took more CPU than `_CHEAP_S`, `sync_soon` waits this many times as long."""
 VALID_MS = int(REQUEST_TIMEOUT_S * 1000)
-"""A request to an agent is valid only as long as the operator waits for its response."""
+"""An agent refuses a request that has waited longer, because the operator may have given up on it."""
 
 Wanted = Mapping[str, tuple[AnyInjection, ...]]
 """The injections that should be active now, by node."""
@@ -75,6 +78,8 @@ class NodeLease:
         self._in_doubt: frozenset[str] = frozenset()
         """Faults that an unanswered request may have changed since the last confirmation."""
         self._free_at = 0.0
+        self._is_slow = False
+        """Whether the latest renewal took longer than `SLOW_REQUEST_S`."""
         self._agents_clock: tuple[int, float] | None = None
         """A reading of the agent's clock and our time of asking for it; None if it must be read again."""
         self._agents = agents
@@ -126,9 +131,12 @@ class NodeLease:
             self._wake.clear()
             started = self._clock.monotonic()
             await self._renew()
+            self._is_slow = self._clock.monotonic() - started > SLOW_REQUEST_S
             pause = RETRY_EVERY_S if any(self.applied.values()) else RENEW_EVERY_S
             if self.error:
                 pause = RECONNECT_EVERY_S
+            elif not self.settled:
+                pause = 0.0
             pause -= self._clock.monotonic() - started
             idle = not self.wanted and (self.settled or self._clock.monotonic() >= self.free_at())
             with contextlib.suppress(TimeoutError):
@@ -136,8 +144,18 @@ class NodeLease:
                 async with asyncio.timeout(None if idle else max(0.0, pause)):
                     await self._wake.wait()
 
+    def _select_injections(self) -> tuple[AnyInjection, ...]:
+        """Returns the injections for the next request. New faults may have to wait for a later request."""
+        # Until the first confirmation, a fault that seems new may be active for the previous operator.
+        if not self._is_slow or self.confirmed is None:
+            return self.requested
+        queued = [fault for fault in self._due if fault not in self.first_sent]
+        if queued and not self.error:
+            queued.remove(min(queued, key=lambda fault: self._due[fault]))
+        return tuple(injection for injection in self.requested if injection.id not in queued)
+
     async def _renew(self) -> None:
-        wanted, in_doubt_before = self.requested, self._in_doubt
+        wanted, in_doubt_before = self._select_injections(), self._in_doubt
         self._in_doubt |= _faults_that_differ(self.confirmed or (), wanted)
         try:
             status, sent_at = await self._send(wanted)
@@ -151,7 +169,7 @@ class NodeLease:
             self._in_doubt = frozenset()
             self._note_lapses(wanted)
             self.error, self.confirmed = "", wanted
-            self._free_at = sent_at + LEASE_S
+            self._free_at = max(sent_at, self._clock.monotonic() - REQUEST_TIMEOUT_S) + LEASE_S
             self._due |= {each.id: sent_at + LEASE_S for each in wanted if each.id in self._due}
             self.applied = _applied(status)
         answered, self.next_answer = self.next_answer, asyncio.get_running_loop().create_future()
@@ -167,7 +185,7 @@ class NodeLease:
         if self._agents_clock is None:
             asked_at = self._clock.monotonic()
             active = await self._agents.active(self.node)
-            self._agents_clock = (active.clock_ms, asked_at)
+            self._record_agent_clock(active, asked_at)
             if self.found is None:
                 self.found = _active_ids(active)
         clock_ms, asked_at = self._agents_clock
@@ -183,8 +201,13 @@ class NodeLease:
             elif not error.unsure:
                 self.first_sent = sent_before
             raise
-        self._agents_clock = (status.clock_ms, sent_at)
+        self._record_agent_clock(status, sent_at)
         return status, sent_at
+
+    def _record_agent_clock(self, status: InjectionsStatus, sent_at: float) -> None:
+        # The agent reads its clock last, so a slow answer would otherwise extend the next request's validity.
+        read_at = max(sent_at, self._clock.monotonic() - REQUEST_TIMEOUT_S)
+        self._agents_clock = (status.clock_ms, read_at)
 
     def _note_lapses(self, wanted: tuple[AnyInjection, ...]) -> None:
         before = {injection.id for injection in self.confirmed or ()}
@@ -270,6 +293,16 @@ class Leases:
             for node, lease in self._nodes.items()
             if fault_id in lease.first_sent
         }
+
+    def last_progress_at(self, fault_id: str, selected_at: datetime) -> datetime:
+        """Returns when a new fault was sent to the last of its agents, or last moved up in a node's queue."""
+        times = [selected_at]
+        for lease in self.nodes_of(fault_id):
+            if fault_id in lease.first_sent:
+                times.append(lease.first_sent[fault_id])
+            elif lease.overdue(fault_id):
+                times.extend(lease.first_sent.values())
+        return max(times)
 
     def confirmed_until(self, fault_id: str) -> datetime | None:
         """When the first of the fault's leases runs out; None unless all its nodes have confirmed one."""

@@ -308,7 +308,8 @@ class FaultReconciler:
         selected_at = write.since("Selected")
         assert selected_at is not None
         window_s = INJECT_WINDOW_S + FAULTS[write.fault.kind_name].start_up_s
-        if self._services.clock.now() - parse_rfc3339(selected_at) < timedelta(seconds=window_s):
+        progress_at = self._leases.last_progress_at(write.fault.id, parse_rfc3339(selected_at))
+        if self._services.clock.now() - progress_at < timedelta(seconds=window_s):
             write.condition("Injected", None, "Applying", problem)
             await write.save()
             return SOON_S

@@ -170,3 +170,19 @@ def test_a_worker_that_is_slow_to_start_is_kept_for_the_next_attempt(program, mo
             with pytest.raises(KernelRefused):
                 holder.hold(program.container, LEASE_MS)
         assert [worker.poll() for worker in workers] == [None]
+
+
+def test_only_the_first_fault_waits_for_a_worker_that_is_slow_to_start(monkeypatch):
+    monkeypatch.setattr(holds, "_WORKER", "import signal; signal.pause()")
+    holder = holds.Holder(timeout_s=3600)
+    would_wait = []
+    monkeypatch.setattr(
+        holder, "wait_until_warm", lambda deadline: would_wait.append(deadline > time.monotonic())
+    )
+    try:
+        for _ in range(3):
+            with pytest.raises(KernelRefused):
+                holder.hold(holds.Container("unused", 0, 0), 1000)
+    finally:
+        holder.close()
+    assert would_wait == [True, False, False]
