@@ -114,7 +114,8 @@ class KubeClient:
         )
         timeout = aiohttp.ClientTimeout(total=None if "follow" in query else TIMEOUT_S, connect=TIMEOUT_S)
         try:
-            credential = authorization.cached() or await asyncio.to_thread(authorization)
+            if (credential := authorization.cached()) is None:
+                credential = await asyncio.to_thread(authorization)
             headers = {**credential.headers, "Accept": "application/json, */*", "Accept-Encoding": "identity"}
             async with self._log_session.get(
                 self._connection.server + path, params=query, headers=headers, timeout=timeout

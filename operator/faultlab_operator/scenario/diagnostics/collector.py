@@ -86,7 +86,7 @@ class DiagnosticsCollector:
             self._is_started = True
             self._services.cache.pod_watchers.append(self._on_pod)
             self._spawn(self._sync_forever())
-        if self._listed_systems != systems.keys():
+        if self._listed_systems != set(systems):
             self._changed.set()
 
     async def check_responses(self) -> WithheldReason | None:

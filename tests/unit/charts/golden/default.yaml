@@ -146,6 +146,14 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
+  # A run keeps its containers' logs. The operator reads those of pods that the Scenario did not create only in
+  # namespaces with the label faultlab.dev/diagnostics. Only Events say that a probe ended a container.
+  - apiGroups: [""]
+    resources: [pods/log]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [list]
   # The key by which a system's members prove themselves to each other, and the operator to them. RBAC cannot
   # say which Secrets; whoever may create pods may have them shown by one anyway.
   # Also a load's copy of the Secrets that have opted in by the label faultlab.dev/load.
