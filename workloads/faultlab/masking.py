@@ -180,7 +180,7 @@ _NAMED_VALUES: Final[dict[Syntax, tuple[tuple[str, str], ...]]] = {
 _SCHEME: Final = re.compile(r"(?:(?:Bearer|Basic|Token) )?")
 _PRIVATE_KEY: Final = re.compile(r"PRIVATE KEY-----(?>(?:\s|\\n)*)([^-]{16,}+)")
 MAX_SECRET_PARTS: Final = 4096
-"""Of one value from a Secret."""
+"""The number of parts that `split_secret` takes from one value."""
 _STEMS: Final = ("auth", "bearer", "cookie", "cred", "jwt", "key", "pass", "pat", "pw", "secret", "token")
 """Every secret's name has one. Most texts have none, and need no closer look."""
 
@@ -334,6 +334,9 @@ class Masker:
 
     def _known_values(self, text: str) -> Iterator[Span]:
         forms = self._forms
+        # With few values, searching for each is faster than a lookup at every position.
+        if len(forms) < 100 and not any(map(text.__contains__, forms)):
+            return
         for start in range(len(text) - SHORTEST_KNOWN + 1):
             for form in forms.get(text[start : start + SHORTEST_KNOWN], ()):
                 end = start + len(form)
@@ -370,7 +373,9 @@ class Masker:
 
     def _named_values(self, text: str, syntax: Syntax) -> Iterator[Span]:
         normal = text.lower().replace("_", "-")
-        if not any(map(normal.__contains__, (*_STEMS, *self.names))):
+        # Logs are full of these two words, in which `pat` does not stand for a personal access token.
+        stems = normal.replace("path", " ").replace("patch", " ")
+        if not any(map(stems.__contains__, _STEMS)) and not any(map(normal.__contains__, self.names)):
             return
         for names, values in _patterns(syntax):
             done = 0
