@@ -44,6 +44,7 @@ from faultlab_operator.scenario.retention import longest_history
 from faultlab_operator.scenario.run import OngoingRun
 from faultlab_operator.scenario.spec_patches import Changed, patch_for
 from faultlab_operator.scenario.steady.guards import depends_on_cpu
+from faultlab_operator.scenario.steady.starved_start import measure_starved_start_s
 from faultlab_operator.scenario.world import (
     Action,
     ApplyLoad,
@@ -119,6 +120,9 @@ class KubernetesWorld:
             lagging=run.recovery.problem,
             awaits_members=self._observe_members(load, list(faults.values())),
             starting=any(each.state == "starting" for each in unready),
+            starved_start_s=measure_starved_start_s(
+                run.cpu.records(), (seen.record for seen in faults.values())
+            ),
             last_requests=run.last_periods.count(
                 scenario.spec, progress_of(scenario.status), load.status, self._services.clock.now()
             ),

@@ -43,6 +43,7 @@ from faultlab_operator.scenario.steady.guards import (
     settle_s,
 )
 from faultlab_operator.scenario.steady.last_periods import lacks_last_requests
+from faultlab_operator.scenario.steady.starved_start import awaits_starved_start
 from faultlab_operator.scenario.steady.timeouts import awaits_first_answers, awaits_last_answers
 from faultlab_operator.scenario.wait_reasons import hopeless_reason, timeout_reason
 from faultlab_operator.scenario.world import (
@@ -511,6 +512,7 @@ def _settle(context: _Context) -> Step:
         waits = awaits_readiness(context.spec, context.seen)
         waits = waits or (context.seen.awaits_members and -left < RECOVERY_TIMEOUT_S)
         waits = waits or (context.seen.draining and not _load_is_over(context.seen))
+        waits = waits or awaits_starved_start(context.spec, context.seen, -left)
         waits = waits or awaits_last_answers(context.spec, context.seen.load.status, -left)
         waits = waits or (
             not _load_is_over(context.seen) and lacks_last_requests(context.spec, context.seen, -left)

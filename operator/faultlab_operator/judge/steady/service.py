@@ -191,8 +191,9 @@ class ServiceState(SteadyState):
             failing = [each for found in self.still_failing.by_rest.values() for each in found]
         else:  # The scenario allows any time for recovering, and a stray failure.
             failing = [each for each in self.still_failing.at_the_end if each.failures > 1]
-        if failing and any(SteadyState.check(self, entry).result == "fail" for entry in bounds):
-            return  # That check names them, and there is nothing left to find out.
+        checks = (SteadyState.check(self, entry) for entry in bounds)
+        if failing and any(check.result == "fail" or check.busy_machine for check in checks):
+            return  # That check names them, or the machine.
         for each in list({each.name: each for each in failing}.values())[:MOST_NAMED]:
             yield doubts.ENDPOINT_STILL_FAILING.about(
                 endpoint=each.name,

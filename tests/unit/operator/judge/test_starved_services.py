@@ -11,6 +11,7 @@ from faultlab_operator.judge.loaded_run import load_run
 from faultlab_operator.judge.verdict import judge
 from faultlab_operator.runs.pod_records import EndpointsChange, EndpointsRecord, Restart, RestartsRecord
 from faultlab_operator.runs.record import CpuReading, MachineCpu
+from faultlab_operator.scenario.steady.starved_start import measure_starved_start_s
 
 from tests.support import ROOT
 from tests.unit.operator.judge.sample import MS, START, S, Sample
@@ -102,13 +103,18 @@ def test_a_latency_is_excused_only_by_what_the_pods_waited(
 
 
 @pytest.mark.parametrize("back_ns", [HEALED + 6 * S, ENDS])
-@pytest.mark.parametrize(("pod", "result"), [("cache-0", "machine"), ("web-0", "fail")])
+@pytest.mark.parametrize(
+    ("pod", "starved_s", "expected"),
+    [("cache-0", 10, ("Inconclusive", ("machineBusy",))), ("web-0", 0, ("Fail", ()))],
+)
 def test_errors_are_excused_while_the_killed_pod_is_starved(
-    tmp_path: Path, back_ns: int, pod: str, result: str
+    tmp_path: Path, back_ns: int, pod: str, starved_s: int, expected: tuple
 ) -> None:
     run = service_run(between(BEGINS, back_ns, UNAVAILABLE), RECOVERED)
     run.change(faults=(replace(run.record.faults[0], action="kill"),))
-    assert decide(starve(run, cpu_bound=(pod,)), tmp_path) == result
+    document = judged(starve(run, cpu_bound=(pod,)), tmp_path)
+    assert (document.verdict, document.doubts) == expected
+    assert measure_starved_start_s(run.record.cpu, run.record.faults) == starved_s
 
 
 def test_a_starved_warm_up_does_not_hide_errors(tmp_path: Path) -> None:

@@ -1,0 +1,44 @@
+"""Lets a run settle for longer while a killed pod starts slowly for lack of CPU. Pure.
+
+The judge does not count that time against `recovered`. Without more time, it could not tell a service that
+recovers from one that never does.
+"""
+
+from collections.abc import Iterable
+from itertools import pairwise
+from typing import Final
+
+from faultlab.contract.run import FaultRecord
+from faultlab_operator.common.times import NS_PER_S, wall_ns
+from faultlab_operator.judge.steady.catalog import claims_recovery
+from faultlab_operator.runs.record import MachineCpu
+from faultlab_operator.scenario.resource import ScenarioSpec
+from faultlab_operator.scenario.world import Observation
+
+SPARE_S: Final = 2.0
+"""The delay that an ordinary settle phase has room for."""
+MAX_EXTENSION_S: Final = 30.0
+
+
+def measure_starved_start_s(machines: Iterable[MachineCpu], faults: Iterable[FaultRecord]) -> float:
+    """Returns for how long a killed pod has been CPU-bound and waiting since the last heal."""
+    killed, healed_ns = set[str](), 0
+    for fault in faults:
+        if fault.healed_at:
+            healed_ns = max(healed_ns, wall_ns(fault.healed_at))
+            killed.update(fault.onsets if fault.action == "kill" else ())
+    longest_ns = 0
+    for machine in machines if killed else ():
+        starved_ns = sum(
+            last.time_ns - first.time_ns
+            for first, last in pairwise(machine.readings)
+            if last.time_ns > healed_ns and killed.intersection(last.cpu_bound_pods or ())
+        )
+        longest_ns = max(longest_ns, starved_ns)
+    return longest_ns / NS_PER_S
+
+
+def awaits_starved_start(spec: ScenarioSpec, seen: Observation, overtime_s: float) -> bool:
+    """Returns whether the settle phase, which is `overtime_s` past its end, has more lost time to make up."""
+    is_due = overtime_s < min(seen.starved_start_s - SPARE_S, MAX_EXTENSION_S)
+    return is_due and claims_recovery(expectation.entry() for expectation in spec.expectations)
