@@ -131,3 +131,16 @@ def test_a_store_s_crash_decides_only_where_recovery_is_expected(expect, action,
     said = "demo-1 was not Ready again at the end: its container app had exited with code 3"
     assert any(said in reason for reason in verdict.reasons) == decides
     assert any(said in note for note in verdict.notes) != decides
+
+
+@pytest.mark.parametrize(
+    ("check", "starved_s", "settles_s"),
+    [("recovered", 2, 10), ("recovered", 12, 20), ("recovered", 999, 40), ("failover", 12, 3)],
+)
+def test_a_run_that_expects_recovery_makes_up_for_a_starved_start(check, starved_s, settles_s) -> None:
+    def starve(world: SimulatedWorld) -> None:
+        world.seen = replace(world.seen, starved_start_s=starved_s)
+
+    progress = SimulatedWorld(spec(expect=[{"check": check, "atMost": "5s"}]), bend=starve).run().progress
+    settled = progress.started_at("FinalRead") - progress.started_at("Settle")
+    assert settled.total_seconds() == pytest.approx(settles_s, abs=1)
