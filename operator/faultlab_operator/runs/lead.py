@@ -14,10 +14,11 @@ from faultlab_operator.runs.record import replace_file
 
 MAX_QUOTE_LENGTH: Final = 300
 
-Timing = Literal["withFault", "withLoad", "persists", "beforeExit"]
+Timing = Literal["withFault", "inTarget", "withLoad", "persists", "beforeExit"]
 
 _TIMINGS: Final[dict[Timing, str]] = {
     "withFault": "new since the fault",
+    "inTarget": "since the fault hit this workload",
     "withLoad": "under load",
     "persists": "still after the heal",
     "beforeExit": "before it exited",

@@ -65,7 +65,10 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Fin
     crash = response = None
     if verdict.verdict == "Fail" and timeline:
         crash = next((crash for crash in crashes if crash.time_ns >= timeline.onset_ns), None)
-        quoted = _pick_errors(errors, _explain_crash(crash, records))
+        # The lab's own systems log every peer that a fault cuts off, and their checks name the real cause.
+        is_users_system = "ExistingSystem" in run.record.kinds_of_systems.values()
+        candidates = [error for error in errors if is_users_system or error.frame]
+        quoted = _pick_errors(candidates, _explain_crash(crash, records))
         response = _pick_response(responses.responses, run, timeline)
     elif verdict.verdict != "Pass" and crashes and (not timeline or run.record.crashes):
         # The log of the latest restart may not have been collected yet.

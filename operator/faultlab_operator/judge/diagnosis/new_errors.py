@@ -39,11 +39,13 @@ def find_new_errors(records: Sequence[LogRecord], timeline: Timeline, targets: s
         if not later or (earlier and not _were_startup_errors(earlier, later, timeline)):
             continue
         timing: Timing = "withLoad" if timeline.fault_ns is None else "withFault"
-        if timeline.settled_ns is not None and later[-1].time_ns >= timeline.settled_ns:
-            timing = "persists"
         first = later[0]
         # A database that was killed or cut off is expected to complain.
         is_expected = _get_workload(first) in target_workloads and first.message.severity <= Severity.ERROR
+        if timeline.settled_ns is not None and later[-1].time_ns >= timeline.settled_ns:
+            timing = "persists"
+        elif is_expected:
+            timing = "inTarget"
         was_harmless = later[-1].time_ns < timeline.harmful_fault_ns
         rank = was_harmless, is_expected, -first.message.severity, first.time_ns
         ranked.append((rank, later, timing))

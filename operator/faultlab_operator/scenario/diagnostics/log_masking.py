@@ -18,6 +18,8 @@ from faultlab_operator.scenario.diagnostics.log_buffer import MAX_LINE_BYTES, Ra
 
 MAX_LINE_CHARS: Final = 4000
 _COLOR: Final = re.compile(r"\x1b\[[0-9;]*m")
+_FIELD: Final = re.compile(r"""(?:(?<=\()|(?<=,\s))([a-z_]++)=([^\s"',)]++)""")
+"""A field as in `Login(user=ann, password=abc)`, which the masker takes for a keyword argument in code."""
 _KEY_LINE: Final = re.compile(r"\s*+(?=.*[A-Z])[A-Za-z0-9+/=]{16,76}\s*")
 
 
@@ -45,7 +47,17 @@ def build_mask(secrets: Secrets, pods: Iterable[Object], load_secrets: Iterable[
     in_pods = Secrets([pod.get("spec") for pod in pods])
     # A password that is also a public name, such as `postgres`, is masked only in its place.
     private = [value for value in in_pods.values if in_pods.masker.mask(value) != value]
-    return cache(secrets.extend_masker([*finder.values, *private]).mask)
+    masker = secrets.extend_masker([*finder.values, *private])
+
+    def mask_field(field: re.Match[str]) -> str:
+        return masker.mask(field[0]) if masker.is_secret(field[1]) else field[0]
+
+    @cache
+    def mask(text: str) -> str:
+        masked = masker.mask(text)
+        return _FIELD.sub(mask_field, masked) if "=" in masked else masked
+
+    return mask
 
 
 def mask_lines(log: RawLog, mask: Callable[[str], str]) -> tuple[LogLine, ...]:

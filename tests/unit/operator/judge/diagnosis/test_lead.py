@@ -121,6 +121,18 @@ def test_a_fail_without_failed_requests_has_a_lead_and_a_pass_has_none(tmp_path:
     assert not read_quotes(tmp_path, passed)
 
 
+@pytest.mark.parametrize(("kind", "is_quoted"), [("ExistingSystem", True), ("RaftCluster", False)])
+def test_a_targets_complaint_is_labelled_or_left_out(tmp_path: Path, kind: str, is_quoted: bool) -> None:
+    run = service_run(between(BEGINS, ENDS, UNAVAILABLE), EXPECT)
+    fault = replace(run.record.faults[0], pods=("db-0",))
+    run.record = replace(run.record, faults=(fault,), kinds={"other": kind})
+    run.write(tmp_path)
+    write_logs(tmp_path, Logs((make_log("db-0", (11, "ERROR lost a peer")),)))
+    verdict = judge_directory(tmp_path)
+    assert verdict.verdict == "Fail"
+    assert ("since the fault hit this workload" in render_screen(tmp_path, verdict)) == is_quoted
+
+
 def test_a_crash_at_startup_shows_its_error(tmp_path: Path) -> None:
     run = service_run(between(0, 0, OK), EXPECT, users=0)
     run.record = replace(run.record, load_started_at=None, faults=(), reasons=("web-0 crashes",))

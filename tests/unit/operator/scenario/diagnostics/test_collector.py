@@ -6,17 +6,23 @@ from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 
+import msgspec
 import pytest
 from aiohttp.test_utils import TestServer
 
 from faultlab.contract.labels import DIAGNOSTICS, SCENARIO
+from faultlab.contract.responses import ResponseSample
 from faultlab.masking import PLACEHOLDER
 from faultlab_operator.common.masking import Secrets
 from faultlab_operator.core import Key
 from faultlab_operator.kube.sending import MAX_CONNECTIONS
-from faultlab_operator.runs.diagnostics import WithheldLogs, read_containers, read_logs
+from faultlab_operator.loads.pod import load_config
+from faultlab_operator.loads.resource import LoadTest
+from faultlab_operator.runs.diagnostics import WithheldLogs, read_containers, read_logs, read_responses
 from faultlab_operator.scenario.diagnostics import collector, log_reader
+from faultlab_operator.scenario.manifests import load_manifest
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.services import Services
 
@@ -207,6 +213,30 @@ async def test_responses_through_a_foreign_service_need_the_label(run: Run) -> N
     run.put(build_pod())
     run.start(systems=[SYSTEM])
     assert await run.collector.check_responses() == "noConsent"
+
+
+@pytest.mark.parametrize("withheld", [None, "noConsent", "unavailable"])
+async def test_responses_are_fetched_only_if_permitted(run: Run, withheld: str | None) -> None:
+    sample = ResponseSample(0, "GET /", "status: 500", 500, "", "Login(user=ann, password=zebra)")
+    loads = AsyncMock()
+    loads.fetch_page.return_value = b"<html>" if withheld == "unavailable" else msgspec.json.encode([sample])
+    run.services = replace(run.services, loads=loads)
+    run.put(build_pod(owner="StatefulSet/foreign") if withheld == "noConsent" else build_pod())
+    run.start()
+    await run.collector.collect_responses()
+    await run.finish()
+    stored = read_responses(run.directory)
+    assert (stored.withheld, loads.fetch_page.called) == (withheld, withheld != "noConsent")
+    bodies = [response.body for response in stored.responses]
+    assert bodies == ([] if withheld else [f"Login(user=ann, password={PLACEHOLDER})"])
+
+
+@pytest.mark.parametrize(("enabled", "setting"), [(True, msgspec.UNSET), (False, False)])
+def test_load_is_told_to_keep_no_bodies(enabled: bool, setting: object) -> None:
+    load = {"system": {"kind": "ExistingSystem", "name": "site"}}
+    spec = {"systems": [SYSTEM], "load": load, "diagnostics": {"responseBodies": enabled}}
+    scenario = Scenario.parse({"metadata": {"name": "run", "namespace": "lab", "uid": "1"}, "spec": spec})
+    assert load_config(LoadTest.parse(load_manifest(scenario, 1)), (), 1).response_bodies is setting
 
 
 async def test_withdrawn_consent_discards_the_log(run: Run) -> None:

@@ -25,7 +25,8 @@ USERS = """
         user.client.get("/gzip/500", name=f"{kind} status")
         with user.client.get("/gzip/200", name=f"{kind} caught", catch_response=True) as response:
             response.failure("wrong")
-        assert user.client.get("/gzip/500", name=f"{kind} stream", stream=True).content
+        with user.client.get("/gzip/200", name="stream", stream=True, catch_response=True) as stream:
+            stream.failure("unread")
         user.client.get(f"/{kind}")
         assert not user.client.get("/gzip/200", name=f"{kind} asserted").text
 
