@@ -9,7 +9,7 @@ MAX_CONTAINERS: Final = 1000
 
 class ReadUsage(msgspec.Struct, frozen=True, rename="camel"):
     container_ids: Annotated[tuple[str, ...], msgspec.Meta(max_length=MAX_CONTAINERS)]
-    """As in the pods' statuses, such as `containerd://ID`."""
+    """The ids from the pods' statuses, such as `containerd://ID`."""
 
 
 class Usage(msgspec.Struct, frozen=True, rename="camel"):
@@ -23,4 +23,4 @@ class Usage(msgspec.Struct, frozen=True, rename="camel"):
 
 class NodeUsage(msgspec.Struct, frozen=True, rename="camel"):
     containers: dict[str, Usage]
-    """By container id. A container that has ended or cannot be read is omitted."""
+    """The usage by container id. A container that has ended or cannot be read is omitted."""

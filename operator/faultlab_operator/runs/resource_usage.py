@@ -79,7 +79,7 @@ class UsageRecord(msgspec.Struct, rename="camel"):
     """The samples of one run."""
 
     containers: dict[str, ContainerUsage] = {}
-    """By container id."""
+    """Every recorded instance, by container id."""
     onsets_ns: tuple[_Unsigned, ...] = ()
     """When each fault began, in order. A run without faults has the end of its warm-up here."""
     healed_ns: _Unsigned | None = None

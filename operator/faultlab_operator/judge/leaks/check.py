@@ -3,6 +3,7 @@
 Only a container that ran from before the first fault until the end can fail the check, or earn its pass.
 """
 
+from collections import defaultdict
 from collections.abc import Sequence
 from itertools import pairwise
 from statistics import median_low
@@ -135,10 +136,12 @@ def _report_leaks(leaks: Sequence[Growth], comparison: UsageComparison, zero_ns:
     waited = duration(comparison.end_ns - comparison.healed_ns)
     workloads = few(sorted({leak.container.workload for leak in leaks}))
     clause = f"{names(workloads)} did not release {names(sorted({leak.resource.label for leak in leaks}))}"
-    details = [
-        f"{_describe(leak)} (tolerance {quantity(leak.tolerance, leak.resource.unit)})" for leak in leaks
-    ]
-    message = f"not released within {waited} of the heal: {_join(details)}"
+    changes = defaultdict(list)
+    for leak in leaks:
+        limit = quantity(leak.before + leak.tolerance, leak.resource.unit)
+        changes[leak.container.label].append(f"{leak.resource.label} {_format_change(leak)} (limit {limit})")
+    details = [f"{label}: {', '.join(parts)}" for label, parts in changes.items()]
+    message = f"{waited} after the heal, {_join(details)}"
     if len({leak.container.workload for leak in leaks if leak.resource is Resource.FILE_DESCRIPTORS}) > 1:
         message += "; an unclosed connection counts at both ends, so look at the caller first"
     damage = Damage(leaks[0].amount, leaks[0].resource.unit, clause, onsets_ns)
@@ -168,11 +171,12 @@ def _report_survivors(comparison: UsageComparison) -> CheckRecord:
 
 
 def _describe(growth: Growth) -> str:
-    before, after = (
-        quantity(growth.before, growth.resource.unit),
-        quantity(growth.after, growth.resource.unit),
-    )
-    return f"{growth.resource.label} of {growth.container.label} rose from {before} to {after}"
+    return f"{growth.container.label}: {growth.resource.label} {_format_change(growth)}"
+
+
+def _format_change(growth: Growth) -> str:
+    unit = growth.resource.unit
+    return f"rose from {quantity(growth.before, unit)} to {quantity(growth.after, unit)}"
 
 
 def _join(clauses: Sequence[str]) -> str:

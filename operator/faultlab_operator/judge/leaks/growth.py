@@ -129,7 +129,7 @@ class UsageComparison:
                 self._workload_levels[key] = max(level, self._workload_levels.get(key, 0))
 
     def _tolerate(self, resource: Resource, baseline: int) -> int:
-        """By default, pools may grow until each user has a thread, and a connection in and out."""
+        """Returns the allowed growth. The default gives each user a thread, and a connection in and out."""
         if (configured := self._tolerances[resource]) is not None:
             return configured
         if resource is Resource.MEMORY:

@@ -581,6 +581,14 @@
       load: {system: {kind: ExistingSystem, name: shop}}
       expect: [{check: readyEndpoints, atLeast: "-1"}]
   says: [from 0 to 999999]
+- name: a tolerance on another check
+  resource:
+    kind: Scenario
+    metadata: {name: bad}
+    spec:
+      load: {system: {kind: ExistingSystem, name: shop}}
+      expect: [{check: restarts, atMost: "0", tolerance: {threads: 1}}]
+  says: [tolerance and drainTimeout belong to]
 - name: a recovery without a bound
   resource:
     kind: Scenario
