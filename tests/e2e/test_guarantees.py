@@ -264,6 +264,7 @@ def test_faults_begin_and_end_on_time(pytestconfig: pytest.Config, tmp_path: Pat
     assert max(errors["beginMs"]["median"], errors["endMs"]["median"]) <= 250
 
 
+@NEEDS_A_CORE
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize(
     "count", [pytest.param(40, marks=pytest.mark.extended), pytest.param(1000, marks=pytest.mark.soak)]
