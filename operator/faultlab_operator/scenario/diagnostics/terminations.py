@@ -86,9 +86,10 @@ class TerminationLog:
                     )
 
     def build_records(self) -> list[Termination]:
+        """Returns the terminations. A fault that removes a pod does not decide how its containers end."""
         return [
             msgspec.structs.replace(termination, cause="fault")
-            if container_id in self.killed_by_faults
+            if container_id in self.killed_by_faults and not termination.pod_removed
             else termination
             for termination, container_id, _ in self._entries.values()
         ]

@@ -31,10 +31,11 @@ def test_only_a_kill_at_the_deadline_is_blamed_on_the_grace_period(
     log, stopping, gone = (
         TerminationLog(START_NS),
         build_pod(),
-        build_pod(state=build_ended(code, 0, finished_s)),
+        build_pod(state=build_ended(code, 0, finished_s, containerID="removed")),
     )
     stopping["metadata"] |= {"deletionTimestamp": format_second(40), "deletionGracePeriodSeconds": 30}
     gone["metadata"] |= {"deletionTimestamp": format_second(10), "deletionGracePeriodSeconds": 0}
+    log.killed_by_faults.add("removed")
     log.add_pod(START_NS, stopping)
     log.add_pod(START_NS, gone, is_gone=True)
     (record,) = log.build_records()
