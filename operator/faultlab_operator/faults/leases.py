@@ -169,7 +169,7 @@ class NodeLease:
             self._in_doubt = frozenset()
             self._note_lapses(wanted)
             self.error, self.confirmed = "", wanted
-            self._free_at = max(sent_at, self._clock.monotonic() - REQUEST_TIMEOUT_S) + LEASE_S
+            self._free_at = self._estimate_answer_time(sent_at) + LEASE_S
             self._due |= {each.id: sent_at + LEASE_S for each in wanted if each.id in self._due}
             self.applied = _applied(status)
         answered, self.next_answer = self.next_answer, asyncio.get_running_loop().create_future()
@@ -185,7 +185,7 @@ class NodeLease:
         if self._agents_clock is None:
             asked_at = self._clock.monotonic()
             active = await self._agents.active(self.node)
-            self._record_agent_clock(active, asked_at)
+            self._agents_clock = (active.clock_ms, self._estimate_answer_time(asked_at))
             if self.found is None:
                 self.found = _active_ids(active)
         clock_ms, asked_at = self._agents_clock
@@ -201,13 +201,12 @@ class NodeLease:
             elif not error.unsure:
                 self.first_sent = sent_before
             raise
-        self._record_agent_clock(status, sent_at)
+        self._agents_clock = (status.clock_ms, self._estimate_answer_time(sent_at))
         return status, sent_at
 
-    def _record_agent_clock(self, status: InjectionsStatus, sent_at: float) -> None:
-        # The agent reads its clock last, so a slow answer would otherwise extend the next request's validity.
-        read_at = max(sent_at, self._clock.monotonic() - REQUEST_TIMEOUT_S)
-        self._agents_clock = (status.clock_ms, read_at)
+    def _estimate_answer_time(self, sent_at: float) -> float:
+        """Returns the earliest time at which the agent wrote the answer that has just arrived."""
+        return max(sent_at, self._clock.monotonic() - REQUEST_TIMEOUT_S)
 
     def _note_lapses(self, wanted: tuple[AnyInjection, ...]) -> None:
         before = {injection.id for injection in self.confirmed or ()}
