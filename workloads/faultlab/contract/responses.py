@@ -8,7 +8,7 @@ NO_RESPONSE_BODIES: Final = "faultlab.dev/no-response-bodies"
 """The annotation by which a Scenario tells its LoadTest to keep no samples."""
 MAX_SAMPLES: Final = 30
 MAX_SAMPLE_LENGTH: Final = 4096
-"""In characters. A run stores less, because the operator masks further secrets before it truncates a body."""
+"""The limit on a body in characters. The operator masks further secrets, and then truncates it again."""
 
 
 class ResponseSample(msgspec.Struct, frozen=True, rename="camel"):

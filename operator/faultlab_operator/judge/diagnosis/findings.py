@@ -74,13 +74,19 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Fin
         # The log of the latest restart may not have been collected yet.
         crash = next((crash for crash in reversed(crashes) if _explain_crash(crash, records)), crashes[-1])
         quoted = _explain_crash(crash, records)
+    elif verdict.verdict != "Pass" and timeline and timeline.fault_ns is None and responses.responses:
+        # The service answered with errors before any fault was injected.
+        quoted, response = errors[:1], _pick_response(responses.responses, run, timeline)
     withheld = None
     if not quoted and (crash or verdict.verdict == "Fail"):
         withheld = next((missing.reason for missing in containers.withheld_logs), None)
     lead = None
     if quoted or crash or response or withheld:
         lead = Lead(verdict.started_at, tuple(quoted), crash, response, withheld)
-    errors = [*quoted, *(error for error in errors if error not in quoted)]
+    listed = {(error.container, error.message, error.frame) for error in quoted}
+    errors = quoted + [
+        error for error in errors if (error.container, error.message, error.frame) not in listed
+    ]
     return Findings(containers, logs, responses, records, errors, lead)
 
 

@@ -25,6 +25,7 @@ _COLOR: Final = re.compile(r"\x1b\[[\d;]*m")
 _CHAIN: Final = ("During handling of the above exception", "The above exception was the direct cause")
 _CONTINUATIONS: Final = (*_CHAIN, "Caused by: ", "goroutine ", "[signal ", "}", "[SQL: ", "(Background on ")
 _POSTGRES_DETAIL: Final = re.compile(r"(?:DETAIL|HINT|STATEMENT|CONTEXT):  ")
+_STATUS_OR_LEVEL: Final = re.compile(r'[ :=][45]\d\d\b|"level": ?\d+')
 
 
 class LogRecord(NamedTuple):
@@ -41,10 +42,18 @@ class LogRecord(NamedTuple):
 def read_records(log: ContainerLog) -> list[LogRecord]:
     """Returns the records of a log, in the order of their first lines."""
     records = []
+    ordinary_patterns: dict[object, str] = {}
     for time_ns, lines in sorted(_group_lines(log.lines), key=lambda group: group[0]):
+        # Most lines repeat an ordinary message with other numbers, so only the first is parsed.
+        shape = lines[0].encode().translate(None, b"0123456789abcdef"), *_STATUS_OR_LEVEL.findall(lines[0])
+        if len(lines) == 1 and (pattern := ordinary_patterns.get(shape)):
+            records.append(LogRecord(time_ns, log, lines[0], Message(Severity.INFO, lines[0]), pattern))
+            continue
         message = parse_message(lines)
         text = "\n".join([*lines, message.embedded_trace]).rstrip()
         records.append(LogRecord(time_ns, log, text, message, normalize(message.text)))
+        if message.severity is Severity.INFO:
+            ordinary_patterns[shape] = records[-1].pattern
     return records
 
 

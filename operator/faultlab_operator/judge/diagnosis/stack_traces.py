@@ -18,7 +18,7 @@ _NODE_FRAME: Final = re.compile(r"\s++at (?:async )?(?:([^()]{1,200}) \()?([^\s(
 _GO_FRAME: Final = re.compile(r"\s++(\S+\.go):(\d{1,9})")
 _LIBRARY_PATH: Final = re.compile(
     r"(?:site|dist)-packages/|/lib(?:64)?/python\d|^<(?!string>|stdin>)|node_modules/|^node:|^internal/"
-    r"|/pkg/mod/|/vendor/|@v\d"
+    r"|/pkg/mod/|/vendor/|@v\d|/bin/[\w-]+$"
 )
 _JVM_LIBRARY: Final = re.compile(
     r"(?:javax?|jakarta|jdk|sun|kotlinx?|scala|akka|reactor|okhttp3|okio|feign|redis|software\.amazon"
@@ -54,7 +54,7 @@ def _is_library(path: str) -> bool:
 
 
 def _parse_python(lines: Sequence[str]) -> StackTrace | None:
-    """Of a chain or a group, picks the last exception that passed through the application's code."""
+    """Picks the last exception in a chain or group that passed through the application's code."""
     traces: list[StackTrace] = []
     frame, in_stack = None, False
     unframed = [_GROUP_MARGIN.sub("", line) if "|" in line else line for line in lines]

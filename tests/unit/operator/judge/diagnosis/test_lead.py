@@ -133,6 +133,17 @@ def test_a_targets_complaint_is_labelled_or_left_out(tmp_path: Path, kind: str, 
     assert ("since the fault hit this workload" in render_screen(tmp_path, verdict)) == is_quoted
 
 
+def test_a_service_that_fails_before_any_fault_shows_its_error(tmp_path: Path) -> None:
+    run = service_run(between(0, ENDS, UNAVAILABLE), EXPECT)
+    run.record = replace(run.record, faults=(), reasons=("the service was unhealthy",))
+    run.write(tmp_path)
+    write_logs(tmp_path, Logs((make_log("web-0", (3, make_trace("NoTable"))),)))
+    save_responses(tmp_path, [ResponseSample(START + ENDS, "GET /", "status: 503", 503, "", "oops")], str)
+    verdict = judge_directory(tmp_path)
+    assert verdict.verdict == "Inconclusive"
+    assert [quote.text for quote in read_quotes(tmp_path, verdict)] == ["NoTable", "GET / (503): oops"]
+
+
 def test_a_crash_at_startup_shows_its_error(tmp_path: Path) -> None:
     run = service_run(between(0, 0, OK), EXPECT, users=0)
     run.record = replace(run.record, load_started_at=None, faults=(), reasons=("web-0 crashes",))

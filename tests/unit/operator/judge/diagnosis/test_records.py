@@ -100,6 +100,13 @@ def test_ids_are_ignored_but_statuses_are_not() -> None:
     assert normalize("stock returned 404") != normalize("stock returned 503")
 
 
+def test_an_ordinary_line_does_not_hide_one_with_another_level_or_status() -> None:
+    _, error = read('{"level":30,"msg":"query"}\n{"level":50,"msg":"query"}')
+    assert error.message.severity is Severity.ERROR
+    served, failed = read(f"{ACCESS.replace('500', '200')}\n{ACCESS}")
+    assert served.pattern != failed.pattern
+
+
 def test_a_cut_does_not_join_two_tracebacks() -> None:
     lines = (
         LogLine(0, "Traceback (most recent call last):"),
