@@ -6,6 +6,9 @@ from typing import Any
 import pytest
 import yaml
 
+from faultlab_operator.runs.diagnostics import read_containers
+
+from tests.e2e.kind_lab import KindLab
 from tests.e2e.lab import Lab
 from tests.support.polling import wait_until
 
@@ -71,6 +74,9 @@ def test_a_load_takes_only_secrets_that_opt_in(world_lab: Lab, namespace: str, t
     said = " ".join((tmp_path / "out.log").read_text().split())
     assert code == 2, said
     assert "label --overwrite secret api faultlab.dev/load=enabled" in said
+    # The run did not create these pods, so on a cluster their logs need the namespace's label too.
+    reasons = {entry.reason for entry in read_containers(tmp_path / "out").withheld_logs}
+    assert ("noConsent" in reasons) == isinstance(world_lab, KindLab)
 
     apply(_secret("api", ENABLED, token="marker-1"))
     wait_until(

@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from faultlab.masking import PLACEHOLDER
+from faultlab_cli.cluster.kube import ApiError
 from faultlab_cli.cluster.operator_pod import OperatorPod
 
 from tests.e2e.lab import Lab
@@ -24,6 +25,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         body = os.environ["DB_PASSWORD"].encode()
+        print("only-in-logs".upper(), body.decode(), os.environ["DATABASE_URL"], flush=True)
+        if self.path == "/broken/":
+            body += b" only-in-bodies".upper()
         self.send_response(200 if all(self.path.split("/")[2:]) and "MASKED" not in self.path else 403)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
@@ -64,6 +68,7 @@ class Visitor(HttpUser):
 
     @task
     def complain(self):
+        self.client.get("/broken/")
         with self.client.get("/echo", catch_response=True) as answer:
             answer.failure(f"got {answer.text} for {base64.b64encode(' '.join(self.known).encode())}")
 """
@@ -136,7 +141,7 @@ def plant(folder: Path) -> list[str]:
 
 
 def said_by_the_lab(lab: Lab, namespace: str) -> dict[str, bytes | str]:
-    """Events, status, the load's log, and the operator's routes."""
+    """Events, status, the load's log, and the operator's routes without the token."""
     outputs: dict[str, bytes | str] = {"events": json.dumps(lab.objects("events", namespace))}
     for kind in ("scenarios", "loadtests", "existingsystems", "processfaults"):
         outputs[kind] = json.dumps([each["status"] for each in lab.objects(kind, namespace)])
@@ -159,8 +164,13 @@ def said_by_the_lab(lab: Lab, namespace: str) -> dict[str, bytes | str]:
         f"{run}/replay",
         f"{run}/proofs",
         f"{run}/artifacts",
+        *(f"{run}/artifacts/{name}" for name in scenario["status"]["artifacts"]),
     ):
         outputs[route] = operator.get(route, MAX_WAIT_S).content
+    for name in ("logs.json", "responses.json"):
+        with pytest.raises(ApiError) as refusal:
+            operator.get(f"{run}/artifacts/{name}", MAX_WAIT_S)
+        assert refusal.value.http_status == 403
     return outputs
 
 
@@ -181,10 +191,19 @@ def test_no_output_of_a_run_has_a_secret(world_lab: Lab, namespace: str, tmp_pat
     sent = world_lab.objects("scenarios", namespace)[0]["spec"]
     assert len(markers_in(json.dumps(sent))) == 14
     assert "users.csv" in sent["load"]["locustfile"]["packedFiles"]
-    outputs = said_by_the_lab(world_lab, namespace) | {"terminal": ran.stdout + ran.stderr}
+    public = said_by_the_lab(world_lab, namespace)
+    assert [name for name, output in public.items() if "ONLY-IN-" in str(output)] == []
+    outputs = public | {"terminal": ran.stdout + ran.stderr}
     outputs |= {file.name: file.read_bytes() for file in out.rglob("*") if file.is_file()}
     assert {"report.html", "run.json", "locust.html", "locust-failures.csv", "job.md"} <= outputs.keys()
     assert {name: found for name, output in outputs.items() if (found := markers_in(output))} == {}
+
+    # With the token, logs and bodies are there. Only the server writes these words in capitals.
+    for name in ("logs.json", "report.html"):
+        assert f"ONLY-IN-LOGS {PLACEHOLDER} postgres://app:{PLACEHOLDER}@" in str(outputs[name])
+    for name in ("responses.json", "report.html"):
+        assert f"{PLACEHOLDER} ONLY-IN-BODIES" in str(outputs[name])
+    assert f"GET /login/{PLACEHOLDER}/" in str(outputs["logs.json"])
 
     # The service got the real values, and what repeated them was recorded.
     history = [json.loads(line) for line in (out / "run" / "history.ndjson").read_text().splitlines()]

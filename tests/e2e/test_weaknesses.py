@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 import yaml
 
+from faultlab_operator.runs.diagnostics import read_containers, read_logs
+
 from tests.e2e.lab import NEEDS_A_CORE, Lab
 from tests.e2e.proof import assert_story_is_true
 from tests.e2e.weaknesses.table import ROWS
@@ -100,6 +102,15 @@ def test_a_weak_subject_fails_and_its_twin_passes(
     assert not weak or re.search(ROWS[name].shows, verdict["reasons"][0]), printed
     assert verdict["cpu"] or not verdict["service"], "the machine's CPU pressure was not recorded"
     assert_story_is_true(tmp_path / "out", verdict)
+    if name == "no-persistence":
+        _assert_killed_container_left_its_log(tmp_path / "out")
+
+
+def _assert_killed_container_left_its_log(out: Path) -> None:
+    killed = read_containers(out).terminations[0]
+    assert (killed.cause, killed.instance) == ("fault", 0)
+    instances = {log.instance for log in read_logs(out).containers if log.pod == killed.pod and log.lines}
+    assert min(instances) == 0 < max(instances)
 
 
 @pytest.mark.parametrize("weak", BOTH.values(), ids=BOTH)
