@@ -45,6 +45,7 @@
     - published-findings.md
     - your-own-service.md
     - python-service.md
+    - diagnostics.md
     - compose.md
     - load.md
     - steady-state.md
