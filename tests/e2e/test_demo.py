@@ -26,6 +26,9 @@ EVIDENCE = {
 def test_the_demo_ends_in_pass_with_proof(world_lab: Lab, tmp_path: Path) -> None:
     verdict = passes(world_lab, DEMO, tmp_path)
     _assert_a_leader_fell(verdict, tmp_path / "out")
+    containers = json.loads((tmp_path / "out/resource-usage.json").read_text())["containers"].values()
+    measured = {container["pod"] for container in containers if any(map(all, container["samples"]))}
+    assert measured == {f"demo-{index}" for index in range(5)}
 
 
 def _assert_a_leader_fell(verdict: dict[str, Any], out: Path) -> None:
