@@ -52,6 +52,7 @@
     - new-users.md
     - traffic.md
     - audits.md
+    - leaks.md
     - command-line.md
     - page.md
     - CI:
