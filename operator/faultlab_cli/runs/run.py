@@ -3,6 +3,7 @@
 # Imports inside functions are deferred to keep start-up fast.
 
 import contextlib
+import os
 import shlex
 import time
 from collections.abc import Callable, Iterator
@@ -91,6 +92,9 @@ class RunningScenario:
         prepare(self._kube, self._operator, self._namespace, self._notify)
         page = page_of(self._operator)
         if page is not None:
+            # The token opens the pods' logs, so it must not end up in a file or a CI job's output.
+            if not self._console.is_terminal or os.environ.get("CI"):
+                page = page.partition("#")[0]
             self._console.print(f"Watch it live: {page}", soft_wrap=True, markup=False, highlight=False)
             if self._is_to_open():
                 open_beside(page)

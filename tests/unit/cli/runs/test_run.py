@@ -284,3 +284,11 @@ def test_a_scenario_that_was_refused_leaves_no_files_and_says_why_once(lab: Lab,
     assert str(refused.value).splitlines()[1:] == [f"  {each}" for each in expected]
     assert "is refused" not in lab.screen.getvalue()
     assert not (tmp_path / "out").exists()
+
+
+def test_the_token_is_not_printed_into_a_log(lab, tmp_path, monkeypatch):
+    monkeypatch.setattr(module, "page_of", lambda _operator: "http://here/#token=secret")
+    lab.lives(view("Done", artifacts=["verdict.json"], verdict="Fail"))
+    lab.has_verdict()
+    lab.run(tmp_path)
+    assert lab.screen.getvalue().startswith("Watch it live: http://here/\n")
