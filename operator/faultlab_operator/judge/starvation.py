@@ -93,11 +93,11 @@ class Starvation:
         A lack of CPU does not stretch a timer or a hang. It delays only the steps of real work, so the result
         does not grow with the window. `usual_ns` is how long that work normally takes.
         """
-        steps_ms = [
-            sum(ns * interval.scheduling_delay_ms for ns, interval in parts) / sum(ns for ns, _ in parts)
-            for busy in self._busy
-            if (parts := list(_overlap(busy, [window])))
-        ]
+        steps_ms = []
+        for busy in self._busy:
+            if parts := list(_overlap(busy, [window])):
+                weighted_ms = sum(ns * interval.scheduling_delay_ms for ns, interval in parts)
+                steps_ms.append(weighted_ms / sum(ns for ns, _ in parts))
         limit_ns = MAX_SCHEDULING_STEPS * max(steps_ms, default=0) * NS_PER_MS + MAX_SLOWDOWN * usual_ns
         return min(self.lost_ns(window), round(limit_ns) + self._stalled_ns([window]))
 

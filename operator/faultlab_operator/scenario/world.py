@@ -148,7 +148,7 @@ class Observation:
     starting: bool = False
     """After the faults, a container of the user's own pods runs and may yet become ready again."""
     starved_start_s: float = 0.0
-    """For how long the pods that faults killed have been short of CPU since the last heal."""
+    """The time for which the killed pods have been short of CPU since the last heal."""
     last_requests: Mapping[str, int] = field(default_factory=dict)
     """How many requests have completed in the periods `after` and `settle`, where the world counts them."""
     draining: bool = False

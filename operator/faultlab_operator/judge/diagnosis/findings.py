@@ -70,13 +70,16 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Fin
         candidates = [error for error in errors if is_users_system or error.frame]
         quoted = _pick_errors(candidates, _explain_crash(crash, records))
         response = _pick_response(responses.responses, run, timeline)
-    elif verdict.verdict != "Pass" and crashes and (not timeline or run.record.crashes):
-        # The log of the latest restart may not have been collected yet.
-        crash = next((crash for crash in reversed(crashes) if _explain_crash(crash, records)), crashes[-1])
-        quoted = _explain_crash(crash, records)
-    elif verdict.verdict != "Pass" and timeline and timeline.fault_ns is None and responses.responses:
-        # The service answered with errors before any fault was injected.
-        quoted, response = errors[:1], _pick_response(responses.responses, run, timeline)
+    elif verdict.verdict != "Pass":
+        has_faults = timeline is not None and timeline.fault_ns is not None
+        if timeline and not has_faults and responses.responses:
+            # The service answered with errors before any fault was injected.
+            quoted, response = errors[:1], _pick_response(responses.responses, run, timeline)
+        if crashes and (not has_faults or run.record.crashes or run.record.not_serving):
+            # The log of the latest restart may not have been collected yet.
+            explained = (crash for crash in reversed(crashes) if _explain_crash(crash, records))
+            crash = next(explained, crashes[-1])
+            quoted = quoted or _explain_crash(crash, records)
     withheld = None
     if not quoted and (crash or verdict.verdict == "Fail"):
         withheld = next((missing.reason for missing in containers.withheld_logs), None)

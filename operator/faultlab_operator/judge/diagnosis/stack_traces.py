@@ -61,7 +61,9 @@ def _parse_python(lines: Sequence[str]) -> StackTrace | None:
     for line, following in pairwise([*unframed, ""]):
         if match := _PYTHON_FRAME.match(line):
             in_stack = True
-            if not _is_library(match[1]):
+            # `<string>` is the program of `python -c`, but also code that a library has generated.
+            is_generated = match[1] == "<string>" and frame is not None and frame.file != "<string>"
+            if not _is_library(match[1]) and not is_generated:
                 code = following.strip() if following.startswith("    ") else ""
                 frame = Frame(match[1], int(match[2]), match[3] or "", code)
         elif in_stack and PYTHON_EXCEPTION.match(line):
