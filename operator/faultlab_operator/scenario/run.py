@@ -57,7 +57,7 @@ from faultlab_operator.scenario.nemesis.spec import Nemesis
 from faultlab_operator.scenario.observation import Plain, see_faults
 from faultlab_operator.scenario.resource import Scenario
 from faultlab_operator.scenario.run_record import LoadAccount, corrupted_pods, names_of, run_record
-from faultlab_operator.scenario.serving import ServingMonitor
+from faultlab_operator.scenario.serving import BASELINE_FILE, ServingMonitor
 from faultlab_operator.scenario.steady.guards import settle_s
 from faultlab_operator.scenario.steady.last_periods import LastPeriods
 from faultlab_operator.scenario.world import FaultSeen, Progress
@@ -105,7 +105,7 @@ class OngoingRun:
         """Why the judge cannot be started; empty while it may."""
         self.writers = Writers(services, scenario.metadata.namespace)
         self.recovery = Recovery()
-        self.serving = ServingMonitor()
+        self.serving = ServingMonitor(directory / BASELINE_FILE)
         self.not_serving: dict[str, str] = {}
         """See `RunRecord.not_serving`."""
         self._reported_members: set[str] = set()
@@ -233,7 +233,7 @@ class OngoingRun:
         required = select_required(self.not_serving, expect, corrupted_pods(faults))
         if (self._services.clock.now() - since).total_seconds() >= settle_s(scenario.spec):
             self.report_waiting(required)
-        return bool(required)
+        return any(self.serving.may_recover(member) for member in required)
 
     def report_waiting(self, problems: dict[str, str]) -> None:
         """Adds a progress event the first time that the run waits for a member."""

@@ -1,4 +1,4 @@
-"""Measures which members of the system under load serve again after a fault. Pure.
+"""Measures which members of the system under load serve again after a fault.
 
 A member serves if it reports that it is ready, its containers stay up, and it serves the operations that the
 load sends it. Readiness alone is not enough: a pod without a probe is Ready whenever its process exists.
@@ -6,32 +6,53 @@ The time before the first fault shows what is normal, such as unready standbys a
 """
 
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from datetime import datetime
+from pathlib import Path
 from typing import Final
+
+import msgspec
 
 from faultlab.contract.load import LoadStatus, MemberOutcomes
 from faultlab.contract.run import MemberView
 from faultlab_operator.common.controllers import Pod
 from faultlab_operator.common.pod_problems import describe_instability
 from faultlab_operator.common.times import NS_PER_S
+from faultlab_operator.runs.record import replace_file
 from faultlab_operator.scenario.world import FaultSeen
 
+BASELINE_FILE: Final = "serving-baseline.json"
 MAX_FAILING_NS: Final = NS_PER_S
 """A member whose operations have all failed for longer than this has stopped serving."""
 MAX_ERROR_KINDS: Final = 32
 MAX_ERROR_WORDS: Final = 12
 
 
-class ServingMonitor:
-    """Follows one run. Call `observe` at every step from the warm-up on."""
+class _Baseline(msgspec.Struct):
+    """How each member behaved before the first fault."""
 
-    def __init__(self) -> None:
+    was_ready: dict[str, bool] = {}
+    was_reachable: dict[str, bool] = {}
+    refusals: dict[str, set[str]] = {}
+    """The kinds of error of each member that refused most operations."""
+
+
+class ServingMonitor:
+    """Follows one run. Call `observe` at every step from the warm-up on.
+
+    The baseline is kept at `baseline_path`, because a restarted operator cannot measure it again.
+    """
+
+    def __init__(self, baseline_path: Path | None = None) -> None:
         self._views: Mapping[str, MemberView] = {}
         self._outcomes: Mapping[str, MemberOutcomes] = {}
-        self._was_ready: dict[str, bool] = {}
-        self._was_reachable: dict[str, bool] = {}
-        self._refusals: dict[str, set[str]] = {}
-        """The kinds of error of each member that refused most operations before the first fault."""
+        self._is_load_idle = False
+        self._baseline = _Baseline()
+        self._baseline_path = baseline_path
+        self._is_baseline_saved = False
+        if baseline_path is not None:
+            with suppress(OSError, msgspec.DecodeError):
+                self._baseline = msgspec.json.decode(baseline_path.read_bytes(), type=_Baseline)
         self._healed_faults = 0
         self._healed_at: datetime | None = None
         self._healed_ns = 0
@@ -47,9 +68,14 @@ class ServingMonitor:
         """Takes in the current members, the load's status and the faults created so far."""
         self._views = views
         if load is not None:
-            self._outcomes = {} if load.ended else load.members
+            self._outcomes = load.members
+            self._is_load_idle = bool(load.ended) or load.phase == "stopped" or not load.users
         if not faults:
             self._record_baseline()
+        elif self._baseline_path is not None and not self._is_baseline_saved:
+            with suppress(OSError):
+                replace_file(self._baseline_path, msgspec.json.encode(self._baseline))
+                self._is_baseline_saved = True
         healed_faults = sum(fault.over for fault in faults)
         if healed_faults != self._healed_faults:
             self._healed_faults, self._healed_at = healed_faults, now
@@ -59,11 +85,11 @@ class ServingMonitor:
         """Returns why each member does not serve, by name. Empty until a fault has been healed."""
         if self._healed_at is None:
             return {}
-        standbys = {name for name in self._views if not self._was_ready.get(name, True)}
+        standbys = {name for name in self._views if not self._baseline.was_ready.get(name, True)}
         promotions = sum(_is_ready(self._views[name]) for name in standbys)
         problems = {}
         for name, view in self._views.items():
-            if not self._was_reachable.get(name, True):
+            if not self._baseline.was_reachable.get(name, True):
                 continue  # It was down before the faults.
             if name in pods and (instability := describe_instability(pods[name], self._healed_at, now)):
                 problems[name] = instability
@@ -80,24 +106,34 @@ class ServingMonitor:
                 problems[name] = "it is not ready"
         return problems
 
+    def may_recover(self, member: str) -> bool:
+        """Returns false if the member's operations failed, and the load will send it no more."""
+        return not (self._is_load_idle and self._describe_failure(member))
+
     def _record_baseline(self) -> None:
         for name, view in self._views.items():
-            self._was_ready[name] = self._was_ready.get(name, False) or _is_ready(view)
-            self._was_reachable[name] = self._was_reachable.get(name, False) or view.reachable
+            self._baseline.was_ready[name] = self._baseline.was_ready.get(name, False) or _is_ready(view)
+            self._baseline.was_reachable[name] = (
+                self._baseline.was_reachable.get(name, False) or view.reachable
+            )
         for name, outcomes in self._outcomes.items():
             if outcomes.failed <= outcomes.served:
-                self._refusals.pop(name, None)
-            elif len(kinds := self._refusals.setdefault(name, set())) < MAX_ERROR_KINDS:
+                self._baseline.refusals.pop(name, None)
+            elif len(kinds := self._baseline.refusals.setdefault(name, set())) < MAX_ERROR_KINDS:
                 kinds.add(_classify_error(outcomes.error))
 
     def _describe_failure(self, member: str) -> str:
         outcomes = self._outcomes.get(member)
         if outcomes is None or not outcomes.is_addressed or self._is_serving(outcomes):
             return ""
+        if self._is_load_idle and outcomes.failed_ns <= self._healed_ns + MAX_FAILING_NS:
+            return ""  # The load stopped too early to tell.
         if outcomes.failed_ns <= self._healed_ns:
             return "it has completed no operation since the heal"
         # A follower may refuse, but only if there is a leader that serves.
-        is_refusal = any(_classify_error(outcomes.error) in kinds for kinds in self._refusals.values())
+        is_refusal = any(
+            _classify_error(outcomes.error) in kinds for kinds in self._baseline.refusals.values()
+        )
         if is_refusal and any(self._is_serving(other) for other in self._outcomes.values()):
             return ""
         return f"its operations fail with {outcomes.error}"

@@ -39,10 +39,11 @@ A_LEADS = {"a": None, "b": f"{RAISED}: try db-0"}
 class Store:
     """Feeds a monitor from a real recorder. The fault is healed after 10 seconds."""
 
-    def __init__(self, errors: dict[str, str | None], **views: MemberView) -> None:
+    def __init__(self, errors: dict[str, str | None], path: Path | None = None, **views: MemberView) -> None:
         self.now_ns = 0
+        self.load_changes: dict[str, Any] = {}
         self.recorder = Recorder(None, worker=0, start_ns=0, clock=lambda: self.now_ns)
-        self.monitor = ServingMonitor()
+        self.monitor = ServingMonitor(path)
         self.send(errors)
         self.observe([], views)
         self.observe([healed(10)], views)
@@ -59,6 +60,7 @@ class Store:
     def observe(self, faults: list[Any], views: dict[str, MemberView]) -> None:
         window, members = LoadWindow(0, 0, 0, 0, 0, None, None), self.recorder.report_members()
         status = LoadStatus("", "running", 0, 0, 0, 0, 1, window, self.now_ns, "", 0, members=members)
+        status = msgspec.structs.replace(status, **self.load_changes)
         self.now = EPOCH + timedelta(seconds=self.now_ns / NS_PER_S)
         self.monitor.observe({"a": READY, "b": READY, **views}, status, faults, self.now)
 
@@ -83,6 +85,24 @@ def test_ready_members_must_serve_their_operations(before, after, expected) -> N
     store = Store(before)
     store.send(after)
     assert list(store.find_problems()) == expected
+
+
+@pytest.mark.parametrize("load_changes", [{"ended": "after 1m"}, {"phase": "stopped"}, {"users": 0}])
+def test_an_idle_load_keeps_the_failures_it_saw_and_blames_nobody_for_silence(load_changes) -> None:
+    silent, broken = Store(ALL_SERVE), Store(ALL_SERVE)
+    broken.send({"a": None, "b": "broken"})
+    silent.load_changes = broken.load_changes = load_changes
+    assert silent.find_problems() == {}
+    assert list(broken.find_problems()) == ["b"]
+    assert not broken.monitor.may_recover("b")
+
+
+def test_a_restarted_operator_knows_the_standbys_and_the_usual_refusals(tmp_path: Path) -> None:
+    store = Store(A_LEADS, tmp_path / "baseline.json", c=UNREADY)
+    store.monitor = ServingMonitor(tmp_path / "baseline.json")
+    store.find_problems(c=UNREADY)
+    store.send(A_LEADS)
+    assert store.find_problems(c=UNREADY) == {}
 
 
 def test_a_member_that_served_briefly_has_not_recovered() -> None:
