@@ -40,6 +40,7 @@ log = logging.getLogger(__name__)
 MAX_PODS: Final = 1000
 MAX_READERS: Final = 1000
 MAX_ACTIVE_READERS: Final = 128
+MAX_CANCEL_ATTEMPTS: Final = 5
 FINISH_TIMEOUT_S: Final = 5.0
 RETRY_INTERVAL_S: Final = 1.0
 
@@ -129,9 +130,13 @@ class DiagnosticsCollector:
         self._is_closed = True
         with suppress(ValueError):
             self._services.cache.pod_watchers.remove(self._on_pod)
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        # An HTTP client's timeout can swallow a cancellation that arrives at the same moment.
+        for _ in range(MAX_CANCEL_ATTEMPTS):
+            if not self._tasks:
+                break
+            for task in self._tasks:
+                task.cancel()
+            await asyncio.wait(self._tasks, timeout=RETRY_INTERVAL_S)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         task = asyncio.create_task(work)
@@ -252,7 +257,9 @@ class DiagnosticsCollector:
         logs = []
         for reader in self._readers.values():
             pod = reader.pod
-            if problem := reader.problem or (None if can_mask else "unavailable"):
+            if not self._is_permitted(pod):
+                self._withheld["noConsent"].add(pod.name)
+            elif problem := reader.problem or (None if can_mask else "unavailable"):
                 self._withheld[problem].add(pod.name)
             elif reader.raw.blocks or reader.raw.cut_after:
                 lines, is_cut = mask_lines(reader.raw, mask), reader.raw.cut_after or not reader.is_complete

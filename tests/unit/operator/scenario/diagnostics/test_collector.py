@@ -248,6 +248,17 @@ async def test_withdrawn_consent_discards_the_log(run: Run) -> None:
     assert await run.finish() == {}
 
 
+async def test_withdrawn_consent_also_discards_a_log_that_is_not_read_again(run: Run) -> None:
+    run.label_namespace("enabled")
+    run.put(build_pod(owner="StatefulSet/foreign"), "private")
+    run.start()
+    await run.wait_for_read()
+    for pod in run.collector._pods.values():
+        pod.is_gone = True
+    run.label_namespace("no")
+    assert await run.finish() == {}
+
+
 async def test_single_user_needs_no_label_and_keeps_only_the_systems_pods(run: Run) -> None:
     run.services = replace(run.services, settings=replace(run.services.settings, single_user=True))
     unrelated = build_pod("other-0", "StatefulSet/other")
