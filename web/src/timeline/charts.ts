@@ -1,7 +1,7 @@
 /** The lower half of the time axis: operations a second, and latency, by uPlot. */
 
 import uPlot from "uplot";
-import "uplot/dist/uPlot.min.css";
+import "./charts.css";
 import { colours } from "../ui/colours.ts";
 import type { Rates } from "../model/history.ts";
 import { count } from "../model/words.ts";
