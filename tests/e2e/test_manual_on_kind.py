@@ -94,6 +94,7 @@ def test_namespaces_and_rights(reader: Reader) -> None:
     )
     reader.type("kubectl annotate namespace mine faultlab.dev/allow-faults-from=team-a,team-b")
     reader.type("kubectl label namespace mine faultlab.dev/pod-faults=enabled")
+    reader.type("kubectl label namespace mine faultlab.dev/diagnostics=enabled")
     assert "scenarios.faultlab.dev" in reader.type(
         "kubectl auth can-i --list -n faultlab --as system:serviceaccount:faultlab-system:faultlab-operator"
     )
