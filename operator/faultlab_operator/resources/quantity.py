@@ -4,6 +4,11 @@ from typing import Annotated, Any, Final
 
 from pydantic import BeforeValidator, Field
 
+from faultlab_operator.resources.base import worded
+
+Size = Annotated[str, worded("^[1-9][0-9]{0,5}[MG]i?$", "write a size such as 256Mi or 1Gi", 8)]
+"""An amount of memory, in whole megabytes or gigabytes."""
+
 _UNITS: Final = {
     "": 1.0, "m": 1e-3, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12,
     "Ki": 2.0**10, "Mi": 2.0**20, "Gi": 2.0**30, "Ti": 2.0**40,

@@ -5,7 +5,6 @@ from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
-from faultlab_operator.faults.stress.resource import Size
 from faultlab_operator.judge.figures.catalog import FIGURES
 from faultlab_operator.judge.leaks.declaration import DEFAULT_DRAIN_TIMEOUT, NO_LEAKS
 from faultlab_operator.judge.steady.catalog import (
@@ -20,6 +19,7 @@ from faultlab_operator.judge.steady.catalog import (
 )
 from faultlab_operator.resources.base import Model, OneOf, Rule, worded
 from faultlab_operator.resources.duration import ADVICE, Duration, cel_pattern
+from faultlab_operator.resources.quantity import Size
 from faultlab_operator.runs.scenario_spec import ExpectEntry, read_expect_entry
 from faultlab_operator.systems import SYSTEMS
 from faultlab_operator.systems.checks import Measure

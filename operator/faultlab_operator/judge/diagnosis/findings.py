@@ -24,6 +24,7 @@ from faultlab_operator.runs.diagnostics import (
     read_responses,
 )
 from faultlab_operator.runs.lead import Lead, LoggedError
+from faultlab_operator.systems import SYSTEMS
 
 MIN_SETTLING_NS: Final = 2 * NS_PER_S
 """Errors this soon after a heal may come from requests that began during the fault."""
@@ -66,7 +67,8 @@ def diagnose(directory: Path, run: RecordedRun, verdict: VerdictDocument) -> Fin
     if verdict.verdict == "Fail" and timeline:
         crash = next((crash for crash in crashes if crash.time_ns >= timeline.onset_ns), None)
         # The lab's own systems log every peer that a fault cuts off, and their checks name the real cause.
-        is_users_system = "ExistingSystem" in run.record.kinds_of_systems.values()
+        kinds = run.record.kinds_of_systems.values()
+        is_users_system = any(SYSTEMS[kind].topology.selects for kind in kinds if kind in SYSTEMS)
         candidates = [error for error in errors if is_users_system or error.frame]
         quoted = _pick_errors(candidates, _explain_crash(crash, records))
         response = _pick_response(responses.responses, run, timeline)
