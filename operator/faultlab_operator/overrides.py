@@ -30,6 +30,8 @@ OF_A_SCENARIO: Final = frozenset(
         "auditTimeout",
         "endpointTimeouts",
         "abortWhen",
+        "diagnostics",
+        "minimumOperationsPerFault",
         "cleanup",
         "timeout",
         "checkTimeout",
@@ -39,7 +41,8 @@ OF_A_SCENARIO: Final = frozenset(
 """Prefixes of paths relative to the scenario's spec; every other is of the system under load."""
 PREVENT_NOTHING: Final = frozenset(
     {"title", "description", "expect", "abortWhen", "cleanup", "timeout", "checkTimeout", "seed"}
-    | {"auditTimeout", "alternatives", "unpreventable", "invocation"}
+    | {"auditTimeout", "alternatives", "unpreventable", "invocation", "diagnostics"}
+    | {"minimumOperationsPerFault"}
 )
 """Fields that change neither systems, load nor faults."""
 ENV: Final = "env"

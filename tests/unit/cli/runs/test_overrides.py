@@ -14,6 +14,8 @@ from faultlab_cli.library import SCENARIOS
 from faultlab_cli.runs.comparison import compare, earlier_run
 from faultlab_cli.runs.overrides import vary
 from faultlab_cli.runs.scenario_file import load_scenario
+from faultlab_operator.overrides import OF_A_SCENARIO
+from faultlab_operator.scenario.resource import ScenarioSpec
 
 from tests.unit.cli.runs.test_run import VERDICT
 
@@ -138,3 +140,7 @@ def test_without_a_load_a_field_belongs_to_the_only_system() -> None:
 def test_only_a_setting_that_changes_the_run_can_prevent_its_anomalies(settings, causes) -> None:
     expect = vary(locks(), settings)["spec"]["expect"]
     assert [entry["preventedBy"] for entry in expect if "preventedBy" in entry] == causes
+
+
+def test_every_field_of_a_scenario_can_be_set() -> None:
+    assert {field.alias for field in ScenarioSpec.model_fields.values()} == OF_A_SCENARIO
