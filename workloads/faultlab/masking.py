@@ -287,6 +287,13 @@ class Masker:
         """Also true for a plural such as `tokens`, which is a count unless its value is a list."""
         return self.is_secret(name) or (name.endswith(("s", "S")) and self.is_secret(name[:-1]))
 
+    def may_name_a_secret(self, text: str) -> bool:
+        """Returns false if the text certainly has no secret's name. This is much faster than a search."""
+        normal = text.lower().replace("_", "-")
+        # Logs are full of these two words, in which `pat` does not stand for a personal access token.
+        stems = normal.replace("path", " ").replace("patch", " ")
+        return any(map(stems.__contains__, _STEMS)) or any(map(normal.__contains__, self.names))
+
     def for_a_file(self) -> Self:
         """Returns the masker to use for the content of a file."""
         return self
@@ -368,14 +375,11 @@ class Masker:
         for parameter in _PARAMETER.finditer(text):
             name, value = unquote(parameter[1]), parameter[2]
             is_api_key = name == "key" and len(value) >= _SHORTEST_API_KEY
-            if is_api_key or _SIGNATURES.fullmatch(name) or self._holds_a_secret(name, value):
+            if is_api_key or _SIGNATURES.fullmatch(name) or self.holds_a_secret(name, value):
                 yield parameter.span(2)
 
     def _named_values(self, text: str, syntax: Syntax) -> Iterator[Span]:
-        normal = text.lower().replace("_", "-")
-        # Logs are full of these two words, in which `pat` does not stand for a personal access token.
-        stems = normal.replace("path", " ").replace("patch", " ")
-        if not any(map(stems.__contains__, _STEMS)) and not any(map(normal.__contains__, self.names)):
+        if not self.may_name_a_secret(text):
             return
         for names, values in _patterns(syntax):
             done = 0
@@ -385,7 +389,7 @@ class Masker:
                 if found := values.match(text, named.end()):
                     done = found.end()
                     value = found["value"].removeprefix(_scheme_of(found["value"]))
-                    if self._holds_a_secret(named["name"], value):
+                    if self.holds_a_secret(named["name"], value):
                         yield found.end("value") - len(value), found.end("value")
         for key in _PRIVATE_KEY.finditer(text):
             yield key.span(1)
@@ -406,7 +410,8 @@ class Masker:
             elif not key["scalar"] and self.is_list_of_secrets(key["name"]):
                 yield from _items_of_block(text, key)
 
-    def _holds_a_secret(self, name: str, value: str) -> bool:
+    def holds_a_secret(self, name: str, value: str) -> bool:
+        """Returns whether the name is a secret's, and the value is not a fencing token."""
         is_fencing_token = name == "token" and value.rstrip(",.)").isdigit()
         return self.is_secret(name) and not is_fencing_token
 

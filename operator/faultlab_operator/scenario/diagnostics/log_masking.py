@@ -7,7 +7,8 @@ from contextlib import suppress
 from functools import cache
 from typing import Final
 
-from faultlab.masking import PLACEHOLDER, Finder, split_secret
+from faultlab.command_passwords import find_in_arguments
+from faultlab.masking import PLACEHOLDER, Finder, Masker, split_secret
 from faultlab_operator.common.containers import containers_of
 from faultlab_operator.common.masking import Secrets
 from faultlab_operator.core.cache import Object
@@ -18,8 +19,24 @@ from faultlab_operator.scenario.diagnostics.log_buffer import MAX_LINE_BYTES, Ra
 
 MAX_LINE_CHARS: Final = 4000
 _COLOR: Final = re.compile(r"\x1b\[[0-9;]*m")
-_FIELD: Final = re.compile(r"""(?:(?<=\()|(?<=,\s))([a-z_]++)=([^\s"',)]++)""")
-"""A field as in `Login(user=ann, password=abc)`, which the masker takes for a keyword argument in code."""
+_CONTROL: Final = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
+_NAME: Final = r"(?P<name>[\w.-]{1,128}+)"
+_STRING: Final = r"""b?(?P<quote>\\{0,7}["'])(?P<value>.{0,4096}?)(?<!\\)(?P=quote)"""
+_PRINTED_FIELDS: Final = (
+    # Login(user=ann, password=abc)
+    (re.compile(rf"(?:\(|, ){_NAME}="), re.compile(r"""(?P<value>[^\s"',)]++)""")),
+    # {'password': ['abc']}, and JSON inside a string
+    (re.compile(rf"""["']{_NAME}\\*+["']: ?\[?"""), re.compile(_STRING)),
+    # ('Authorization', 'Basic abc')
+    (re.compile(rf"""\(b?["']{_NAME}["'], ?"""), re.compile(_STRING)),
+    # Cookie: a=b; c=d and X-Api-Key: abc12345, but not a word of a sentence
+    (
+        re.compile(rf"(?<![\w.-]){_NAME}: "),
+        re.compile(r"""(?P<value>[\w.-]++=[^\n"']++|(?=[^\s"',]{0,256}\d)[\w.+/=-]{8,}+)"""),
+    ),
+)
+"""Patterns of a name and of its value in printed data. The masker skips them, since code looks the same."""
+_PRINTED_LIST: Final = re.compile(r"\['([^\[\]]*)'\]")
 _KEY_LINE: Final = re.compile(r"\s*+(?=.*[A-Z])[A-Za-z0-9+/=]{16,76}\s*")
 
 
@@ -49,15 +66,33 @@ def build_mask(secrets: Secrets, pods: Iterable[Object], load_secrets: Iterable[
     private = [value for value in in_pods.values if in_pods.masker.mask(value) != value]
     masker = secrets.extend_masker([*finder.values, *private])
 
-    def mask_field(field: re.Match[str]) -> str:
-        return masker.mask(field[0]) if masker.is_secret(field[1]) else field[0]
-
     @cache
     def mask(text: str) -> str:
-        masked = masker.mask(text)
-        return _FIELD.sub(mask_field, masked) if "=" in masked else masked
+        masked = _mask_printed_fields(masker.mask(text), masker)
+        return _CONTROL.sub("\ufffd", _PRINTED_LIST.sub(_mask_command, masked))
 
     return mask
+
+
+def _mask_printed_fields(text: str, masker: Masker) -> str:
+    if not masker.may_name_a_secret(text):
+        return text
+    for name_pattern, value_pattern in _PRINTED_FIELDS:
+        # Backwards, so that a replacement does not move the remaining matches.
+        for field in reversed(list(name_pattern.finditer(text))):
+            match = value_pattern.match(text, field.end()) if masker.is_secret(field["name"]) else None
+            if match and masker.holds_a_secret(field["name"], match["value"]):
+                start, end = match.span("value")
+                text = text[:start] + masker.hide(match["value"]) + text[end:]
+    return text
+
+
+def _mask_command(printed_list: re.Match[str]) -> str:
+    """Masks the passwords in a command as Python's `subprocess` prints it."""
+    words = printed_list[1].split("', '")
+    for index, offset in find_in_arguments(words).items():
+        words[index] = words[index][:offset] + PLACEHOLDER
+    return "['" + "', '".join(words) + "']"
 
 
 def mask_lines(log: RawLog, mask: Callable[[str], str]) -> tuple[LogLine, ...]:
