@@ -15,8 +15,7 @@ MAX_MESSAGE_LENGTH: Final = 500
 MAX_PREFIX_LENGTH: Final = 120
 """How far into a line its level may be."""
 
-ACCESS_LOG: Final = re.compile(r' HTTP/[\d.]++" \d{3}\b')
-
+_REQUEST_LINE: Final = re.compile(r' HTTP/[\d.]++" \d{3}\b')
 _ERRORS: Final = ("error", "err", "fatal", "critical", "crit", "panic", "severe", "emerg", "alert")
 _WARNINGS: Final = ("warning", "warn")
 _LEVELS: Final = "|".join((*_ERRORS, *_WARNINGS, "info", "debug", "trace", "notice", "log"))
@@ -78,13 +77,21 @@ def normalize(text: str) -> str:
     return " ".join([_VARIABLE.sub("#", text), *_STATUS.findall(text)])
 
 
+def is_access_log(line: str) -> bool:
+    """Returns whether the line reports a request and its status, without a complaint before them."""
+    if not _REQUEST_LINE.search(line):
+        return False
+    prefix = line.partition('"')[0]
+    return not _TROUBLE.search(_LEVEL.sub("", prefix).lower())
+
+
 def has_log_prefix(line: str) -> bool:
     """Returns whether a logger wrote this line as the start of a record."""
     return bool(line.startswith("{") or _TIMESTAMP.match(line) or _LEVEL.match(line))
 
 
 def _read_plain(line: str) -> tuple[Severity, str]:
-    if ACCESS_LOG.search(line):
+    if is_access_log(line):
         return Severity.INFO, line  # The history already has the statuses.
     if match := _KLOG_OR_REDIS.match(line):
         level, text = _SHORT_LEVELS.get(match[1] or match[2], "info"), line[match.end() :]

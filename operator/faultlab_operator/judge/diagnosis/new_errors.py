@@ -1,6 +1,6 @@
 """Finds the errors that containers logged since the first fault and not before it, and ranks them."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
@@ -9,6 +9,9 @@ from faultlab_operator.judge.diagnosis.records import LogRecord
 from faultlab_operator.runs.lead import LoggedError, Timing
 
 MAX_ERRORS: Final = 100
+MIN_VARIANTS: Final = 10
+"""A word that takes this many values in otherwise equal messages is a parameter, such as a user's name."""
+MAX_TEMPLATE_WORDS: Final = 20
 
 
 class Timeline(NamedTuple):
@@ -61,12 +64,32 @@ def find_last_error(records: Sequence[LogRecord]) -> LoggedError:
 
 
 def _group_errors(records: Iterable[LogRecord]) -> list[list[LogRecord]]:
+    errors = [record for record in records if record.message.severity > Severity.INFO]
+    templates = _find_templates({record.pattern for record in errors})
     groups: defaultdict[object, list[LogRecord]] = defaultdict(list)
-    for record in records:
-        if record.message.severity > Severity.INFO:
-            key = _get_workload(record), record.log.container, record.pattern, record.message.frame
-            groups[key].append(record)
+    for record in errors:
+        key = _get_workload(record), record.log.container, templates[record.pattern], record.message.frame
+        groups[key].append(record)
     return list(groups.values())
+
+
+def _find_templates(patterns: set[str]) -> dict[str, str]:
+    """Maps each pattern to itself, with a wildcard in place of a word that is a parameter."""
+    variants: Counter[str] = Counter()
+    for pattern in patterns:
+        variants.update(_list_templates(pattern))
+    templates = {}
+    for pattern in patterns:
+        best = max(_list_templates(pattern), key=lambda template: variants[template], default=pattern)
+        templates[pattern] = best if variants[best] >= MIN_VARIANTS else pattern
+    return templates
+
+
+def _list_templates(pattern: str) -> list[str]:
+    """Returns the pattern once for each word but the first two, with a wildcard in place of that word."""
+    words = pattern.split()
+    positions = range(2, min(len(words), MAX_TEMPLATE_WORDS))
+    return [" ".join([*words[:position], "*", *words[position + 1 :]]) for position in positions]
 
 
 def _get_workload(record: LogRecord) -> str:

@@ -6,10 +6,10 @@ from typing import Final, NamedTuple
 
 from faultlab_operator.common.times import NS_PER_S
 from faultlab_operator.judge.diagnosis.messages import (
-    ACCESS_LOG,
     Message,
     Severity,
     has_log_prefix,
+    is_access_log,
     normalize,
     parse_message,
 )
@@ -63,7 +63,7 @@ def _group_lines(lines: Sequence[LogLine]) -> Iterator[tuple[int, list[str]]]:
     for line in lines:
         text = _COLOR.sub("", line.text) + (" …" if line.truncated else "")
         is_cut |= line.cut_before
-        if ACCESS_LOG.search(text):
+        if is_access_log(text):
             # Another thread or stream may write this in the middle of a stack trace.
             yield line.time_ns, [text]
         else:

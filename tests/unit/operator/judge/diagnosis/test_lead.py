@@ -235,3 +235,13 @@ def test_a_frame_without_a_file_is_quoted_only_for_lack_of_a_better_frame(files,
     trace = "\n".join(["Traceback (most recent call last):", *frames, "TimeoutError"])
     (record,) = read_records(make_log("web-0", (11, trace)))
     assert record.message.frame.line == line
+
+
+def test_an_error_that_quotes_a_request_is_no_access_log() -> None:
+    failure = 'ERROR upstream call failed: "GET /stock HTTP/1.1" 503'
+    assert rank(make_log("web-0", (11, 'ERROR "GET /failed HTTP/1.1" 500 12'), (12, failure))) == [failure]
+
+
+def test_an_old_error_does_not_become_new_by_naming_another_user() -> None:
+    noise = [(at_s, f"ERROR no avatar for user {'x' * at_s}") for at_s in range(1, 15)]
+    assert rank(make_log("web-0", *noise, (15, "ERROR no db"))) == ["ERROR no db"]
