@@ -76,7 +76,10 @@ class Starvation:
 
     def busy_ns(self, windows: Sequence[Window]) -> int:
         """Returns for how long other programs kept a machine busy in the windows."""
-        return max((sum(ns for ns, _ in _overlap(busy, windows)) for busy in self._busy), default=0)
+        longest_ns = 0
+        for busy in self._busy:
+            longest_ns = max(longest_ns, sum(overlap_ns for overlap_ns, _ in _overlap(busy, windows)))
+        return longest_ns
 
     def disturbs(self, windows: Sequence[Window]) -> bool:
         """Returns whether a machine was busy for so long that a figure over the windows is unreliable."""

@@ -110,6 +110,9 @@ def _were_startup_errors(
 def _summarize(occurrences: Sequence[LogRecord], timing: Timing) -> LoggedError:
     first = occurrences[0]
     logs = {id(record.log): record.log for record in occurrences}.values()
+    log_was_cut = False
+    for log in logs:
+        log_was_cut |= log.cut_after or any(line.cut_before for line in log.lines)
     return LoggedError(
         message=first.message.text,
         frame=first.message.frame,
@@ -120,5 +123,5 @@ def _summarize(occurrences: Sequence[LogRecord], timing: Timing) -> LoggedError:
         first_ns=first.time_ns,
         last_ns=occurrences[-1].time_ns,
         timing=timing,
-        log_was_cut=any(log.cut_after or any(line.cut_before for line in log.lines) for log in logs),
+        log_was_cut=log_was_cut,
     )
