@@ -14,6 +14,7 @@
     - your-own-node.md
 - Systems:
     - concepts.md
+    - glossary.md
     - fallacies.md
     - consistency.md
     - isolation-levels.md
