@@ -1,33 +1,57 @@
-"""The console script `faultlab-operator`: options, logging, and one `Operator` until shutdown."""
+"""The console script `faultlab-operator`: parses the options, and runs one `Operator` until shutdown.
+
+`process.py` defines the `Operator`, and `watch.py` describes how a change reaches a reconciler. `startup.py`
+orders the imports, to save time and memory.
+"""
 
 import argparse
 import asyncio
 import logging
 import os
 import sys
-from asyncio.sslproto import SSLProtocol
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Final
+from typing import TYPE_CHECKING
 
-from faultlab.fast_imports import without_collections
-from faultlab_operator.core.lazy_packages import defer_package
+from faultlab_operator import startup
 from faultlab_operator.core.settings import Settings
 from faultlab_operator.errors import BadSetting, OperatorError
 
+if TYPE_CHECKING:
+    from faultlab_operator.process import Operator
+
 log = logging.getLogger("faultlab_operator")
 
-TLS_BUFFER_BYTES: Final = 32 << 10
-"""Two TLS records."""
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """Runs the operator until SIGTERM or SIGINT, and returns the exit code."""
+    startup.defer_unused_libraries()
+    options = _create_parser(startup.load_kind_names()).parse_args(argv)
+    _log_to_stderr(options.debug)
+    try:
+        settings = _read_settings(options)
+    except BadSetting as error:
+        log.error("%s", error)
+        return 2
+    try:
+        if options.page:
+            _print_page_link(settings)
+        else:
+            operator: Operator = startup.create_operator(settings)
+            asyncio.run(operator.run())
+    except OperatorError as error:
+        log.error("%s", error)
+        return 1
+    except KeyboardInterrupt:
+        return 130
+    return 0
 
 
-def _parser() -> argparse.ArgumentParser:
-    from faultlab_operator.kinds import KINDS
-
+def _create_parser(kind_names: Sequence[str]) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="faultlab-operator",
         description="Runs Faultlab's systems, loads, faults and scenarios as custom resources "
-        f"({', '.join(KINDS)}). Settings come from the environment; options override them.",
+        f"({', '.join(kind_names)}). Settings come from the environment; options override them.",
     )
     parser.add_argument(
         "--namespace",
@@ -52,7 +76,8 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _settings(options: argparse.Namespace) -> Settings:
+def _read_settings(options: argparse.Namespace) -> Settings:
+    """Returns the settings from the environment, overridden by the options. Raises BadSetting."""
     settings = Settings.from_environment()
     if options.namespace:
         settings = replace(settings, watch_namespaces=tuple(options.namespace))
@@ -75,50 +100,13 @@ def _log_to_stderr(debug: bool) -> None:
     logging.getLogger("aiohttp.access").setLevel(logging.WARNING)
 
 
-def _shrink_tls_buffers() -> None:
-    """asyncio gives each TLS connection 256 KiB to read into, and kopf has a connection for each kind."""
-    SSLProtocol.max_size = TLS_BUFFER_BYTES
-
-
-def _defer_unused_libraries() -> None:
-    """Saves the memory of `kubernetes`' synchronous half. Call this before anything imports it or kopf."""
-    defer_package("kubernetes")
-    defer_package("kubernetes.utils")  # Only its `quantity` is used.
-
-
-def _print_link(settings: Settings) -> int:
+def _print_page_link(settings: Settings) -> None:
+    """Prints the URL of the web UI, including the token that enables its actions."""
+    # Not at the top, because these import kopf, which must come after `defer_unused_libraries`.
     from faultlab_operator.http.observatory.link import page_link
     from faultlab_operator.kube.connection import find_connection
 
     print(asyncio.run(page_link(find_connection(os.environ), settings)))
-    return 0
-
-
-def main(argv: Sequence[str] | None = None) -> int:
-    """The console script; returns the exit code."""
-    _defer_unused_libraries()
-    with without_collections():
-        options = _parser().parse_args(argv)
-    _log_to_stderr(options.debug)
-    try:
-        settings = _settings(options)
-    except BadSetting as error:
-        log.error("%s", error)
-        return 2
-    try:
-        if options.page:
-            return _print_link(settings)
-        with without_collections():
-            from faultlab_operator.process import Operator
-
-        _shrink_tls_buffers()
-        asyncio.run(Operator(settings).run())
-    except OperatorError as error:
-        log.error("%s", error)
-        return 1
-    except KeyboardInterrupt:
-        return 130
-    return 0
 
 
 if __name__ == "__main__":

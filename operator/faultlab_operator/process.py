@@ -1,8 +1,8 @@
-"""Assembles the operator's components.
+"""Assembles the operator's components, and runs them until shutdown.
 
-kopf's watches fill the cache, the cache's changes wake the work queue, the queue runs the kinds'
-reconcilers. Everything else hangs on `Services`. Nothing acts before the leader lock is held, nor after
-it was lost: then the process ends.
+kopf's watches fill the cache, the cache's changes wake the work queue, and the queue runs the reconcilers:
+`watch.py` describes that path. Reconcilers reach everything else through `Services`. Nothing acts before the
+leader lock is held, and the process exits if it loses the lock.
 """
 
 import asyncio
@@ -18,7 +18,6 @@ import kopf
 
 from faultlab_operator import watch
 from faultlab_operator.core import Cache, Key, Reconciler, Settings, SystemClock, WorkQueue
-from faultlab_operator.core.cache import Object
 from faultlab_operator.core.heap import keep_trimmed
 from faultlab_operator.errors import KubeError
 from faultlab_operator.faults import FAULTS
@@ -41,17 +40,23 @@ from faultlab_operator.systems import SYSTEMS
 log = logging.getLogger(__name__)
 
 API_TIMEOUT_S: Final = 60.0
-"""How long the API server may be away at the start before the process gives up and is restarted."""
+"""How long the API server may be unreachable at the start before the process exits, to be restarted."""
 
 REFILL_S: Final = 60.0
 """The interval between full relists."""
 
 STOPS_WITHIN_S: Final = 1.0
-"""How long a part of the process is waited for when it is to end; then the process ends without it."""
+"""How long to wait for a cancelled task at shutdown. After that, the process exits without it."""
 
 
 class Operator:
-    """One operator process; `run` returns at shutdown."""
+    """The operator process: it becomes the leader, watches the cluster, and runs all reconcilers.
+
+    Example:
+
+        operator = Operator(Settings.from_environment())
+        asyncio.run(operator.run())  # Returns after SIGTERM or SIGINT.
+    """
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
@@ -69,12 +74,13 @@ class Operator:
         """Serves until SIGTERM or SIGINT. Raises OperatorError if it cannot start, or must not continue."""
         self._take_signals()
         connection = find_connection(os.environ)
-        # The lock's renewals wait behind no other requests, and are the writes that need no lock.
-        own = KubeClient(connection, Cache())
-        lock = LeaderLock(own, self._clock, self._settings.namespace, self._settings.identity)
-        key = AgentKey(own, self._clock, self._settings.namespace)
+        # The lock has its own client: its renewals must not wait behind other requests, and must be sent even
+        # when the lock is not held.
+        lock_client = KubeClient(connection, Cache())
+        lock = LeaderLock(lock_client, self._clock, self._settings.namespace, self._settings.identity)
+        agent_key = AgentKey(lock_client, self._clock, self._settings.namespace)
         async with (
-            own,
+            lock_client,
             KubeClient(
                 connection, self._cache, may_write=lambda: lock.held, custom_resources=CUSTOM_RESOURCES
             ) as kube,
@@ -90,42 +96,43 @@ class Operator:
                 loads=loads,
                 http=http,
                 wake=self._queue.wake,
-                key=lambda: key.value,
+                key=lambda: agent_key.value,
             )
-            agents = Agents(self._cache, http, self._settings.namespace, key, may_act=lambda: lock.held)
+            agents = Agents(self._cache, http, self._settings.namespace, agent_key, may_act=lambda: lock.held)
             self._connect(members, loads)
-            pages = await server.start(
+            http_server = await server.start(
                 services, self._store, lambda: self._unready(lock), services.key, self._queue, agents
             )
             try:
-                await self._until_stopped(self._lead(connection, services, agents, lock, key))
+                await self._until_stopped(self._lead(connection, services, agents, lock, agent_key))
             finally:
-                await pages.close()
+                await http_server.close()
                 await members.close()
                 await loads.close()
                 if self._watches is not None:
                     await _end([self._watches])
 
     def _unready(self, lock: LeaderLock) -> str | None:
-        """Why this process does not serve resources; None when it does."""
+        """Returns why this process does not serve resources, or None if it does."""
         if not lock.held:
             return "the leader lock is not held"
         return None if self._filled else "the caches are not filled yet"
 
     async def _until_stopped(self, work: Coroutine[Any, Any, None]) -> None:
-        """Runs until shutdown, then cancels the work and lets it clean up."""
-        working, stop = asyncio.create_task(work), asyncio.create_task(self._stop.wait())
-        await asyncio.wait((working, stop), return_when=asyncio.FIRST_COMPLETED)
-        stop.cancel()
-        working.cancel()  # a no-op if the work has ended
+        """Runs `work` until it ends or a shutdown signal arrives, then cancels it and lets it clean up."""
+        work_task, stop_task = asyncio.create_task(work), asyncio.create_task(self._stop.wait())
+        await asyncio.wait((work_task, stop_task), return_when=asyncio.FIRST_COMPLETED)
+        stop_task.cancel()
+        work_task.cancel()  # a no-op if the work has ended
         with suppress(asyncio.CancelledError):
-            await working
+            await work_task
 
     async def _lead(
         self, connection: Connection, services: Services, agents: Agents, lock: LeaderLock, key: AgentKey
     ) -> None:
         """Waits for the lock, serves for as long as it is held, and releases it."""
-        await self._patiently(key.establish)  # first: new agents need it, leader or not
+        # The key comes before the lock: new agents need it, whether or not this process leads.
+        await self._patiently(key.establish)
         await lock.acquire()
         renewal = asyncio.create_task(lock.keep(), name="leader lock")
         try:
@@ -139,7 +146,7 @@ class Operator:
     async def _serve(
         self, connection: Connection, services: Services, agents: Agents, renewal: asyncio.Task[None]
     ) -> None:
-        """kopf and the background tasks side by side; the end of one is the end of all."""
+        """Runs kopf, the work queue and the background tasks until one of them or `renewal` ends."""
         systems = {kind: system.reconciler(services) for kind, system in SYSTEMS.items()}
         faults = FaultReconciler(services, agents)
         scenarios = ScenarioReconciler(services, self._store, agents)
@@ -152,9 +159,9 @@ class Operator:
         watch.login(connection, self._registry)
         watch.register(self._registry, self._cache, self._settings.watch_namespaces)
         watches = asyncio.create_task(self._watch(), name="kopf")
-        ours = [
+        own_tasks = [
             asyncio.create_task(self._queue.run(reconcilers), name="work queue"),
-            *(asyncio.create_task(each.run(), name=kind) for kind, each in systems.items()),
+            *(asyncio.create_task(reconciler.run(), name=kind) for kind, reconciler in systems.items()),
             asyncio.create_task(self._refill(services.kube), name="refill"),
             asyncio.create_task(RunRetention(services, self._store).run(), name="artifacts"),
             asyncio.create_task(keep_trimmed(), name="heap"),
@@ -163,23 +170,24 @@ class Operator:
             "serving %s in %s", ", ".join(reconcilers), self._settings.watch_namespaces or "all namespaces"
         )
         try:
-            done, _ = await asyncio.wait([watches, renewal, *ours], return_when=asyncio.FIRST_COMPLETED)
+            done, _ = await asyncio.wait([watches, renewal, *own_tasks], return_when=asyncio.FIRST_COMPLETED)
             for task in done:
                 task.result()
         finally:
             log.info("stopping")
-            await _end(ours)
+            await _end(own_tasks)
             await scenarios.close()
             await faults.close()
-            # Last: kopf waits for every task that was made on this loop after its own.
+            # `run` stops the watches last, because kopf waits for every task that was created on this loop
+            # after its own.
             self._watches = watches
 
     async def _watch(self) -> None:
-        """kopf, for as long as the operator runs."""
+        """Runs kopf's watches until cancelled."""
         namespaces = self._settings.seen_namespaces
         scope: dict[str, Any] = {"namespaces": namespaces} if namespaces else {"clusterwide": True}
         ready = asyncio.Event()
-        taking_over = asyncio.create_task(self._take_signals_back(ready), name="signals")
+        signals_task = asyncio.create_task(self._take_signals_back(ready), name="signals")
         try:
             await kopf.operator(
                 registry=self._registry,
@@ -191,20 +199,23 @@ class Operator:
                 **scope,
             )
         finally:
-            taking_over.cancel()
+            signals_task.cancel()
 
     async def _take_signals_back(self, ready: asyncio.Event) -> None:
-        """kopf's own way to end waits up to 5 s for tasks that are not its; ours comes first."""
+        """Replaces kopf's signal handlers with ours once kopf has started.
+
+        kopf's own shutdown would wait up to 5 s for tasks that are not kopf's.
+        """
         await ready.wait()
         self._take_signals()
 
     def _take_signals(self) -> None:
-        """Installs signal handlers early: without them, PID 1 of a container ignores the signals."""
+        """Makes SIGTERM and SIGINT stop the operator. Called early, since PID 1 ignores unhandled signals."""
         for signal_number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(signal_number, self._stop.set)
 
     async def _patiently(self, ask: Callable[[], Awaitable[None]]) -> None:
-        """Asks the API server, waiting for one that is not there yet."""
+        """Retries the request after each KubeError, for up to `API_TIMEOUT_S`."""
         deadline = self._clock.monotonic() + API_TIMEOUT_S
         while True:
             try:
@@ -220,7 +231,7 @@ class Operator:
         await watch.fill(self._cache, kube, self._settings.watch_namespaces, self._settings.namespace)
 
     async def _refill(self, kube: KubeClient) -> None:
-        """Lists again now and then: watches may have missed a deletion."""
+        """Lists all watched kinds again at intervals, because the watches may have missed a deletion."""
         while True:
             await asyncio.sleep(REFILL_S)
             try:
@@ -229,19 +240,14 @@ class Operator:
                 log.warning("%s; listing again in %d s", error, REFILL_S)
 
     def _connect(self, members: MembersHub, loads: LoadsHub) -> None:
-        def changed(key: Key, before: Object | None, now: Object | None) -> None:
-            obj = now if now is not None else before
-            if obj is not None:
-                for woken in watch.keys_to_wake(key, obj, self._cache):
-                    self._queue.wake(woken)
-
-        self._cache.listen(changed)
+        """Makes changes of the cache, of members and of loads wake the work queue."""
+        watch.wake_on_changes(self._cache, self._queue)
         members.listen(self._queue.wake)
         loads.listen(lambda namespace, name: self._queue.wake(Key("LoadTest", namespace, name)))
 
 
 async def _end(tasks: Sequence[asyncio.Task[Any]]) -> None:
-    """Cancels the tasks and waits for them, not longer than STOPS_WITHIN_S."""
+    """Cancels the tasks and waits for them, for at most `STOP_TIMEOUT_S`."""
     for task in tasks:
         task.cancel()
     if tasks:

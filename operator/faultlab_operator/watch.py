@@ -1,6 +1,21 @@
-"""kopf's part: watches that fill the cache, and which keys a change wakes.
+"""Watches Kubernetes with kopf, and turns each change into calls of the reconcilers.
 
-Only `on.event` handlers: they write nothing, so objects get no finalizer and no annotation.
+The path of an event, which the functions below follow in this order:
+
+1. kopf watch. kopf watches every kind in `WATCHED`, and calls our handler with each event (`register`).
+2. Cache. The handler stores the object in the `Cache`, or drops it if it was deleted (`_create_handler`).
+   Reconcilers read from this cache.
+3. Keys. The cache reports the change to its listeners. `keys_to_wake` names the resources that the change
+   concerns: a member's pod, for example, concerns its RaftCluster.
+4. Queue. Each of those keys goes into the `WorkQueue`, which merges duplicates (`wake_on_changes`).
+5. Reconcile. The queue calls `Reconciler.reconcile(key)` on the reconciler of the key's kind. That step and
+   its retries are in `faultlab_operator.core.queue`.
+
+Two functions at the end support the watches: `relist` corrects the cache from a full list, and
+`register_login` gives kopf its credentials.
+
+The only resource handlers are `on.event` handlers. They write nothing, so kopf puts no finalizer and no
+annotation on any object. The decision "kopf only watches and logs in", in docs/decisions, gives the reasons.
 """
 
 import asyncio
@@ -13,6 +28,7 @@ import kopf
 from faultlab.contract.labels import SYSTEM_KIND, SYSTEM_NAME
 from faultlab_operator.core.cache import Cache, Object
 from faultlab_operator.core.keys import Key, key_of
+from faultlab_operator.core.queue import WorkQueue
 from faultlab_operator.errors import NotFound
 from faultlab_operator.faults import FAULTS
 from faultlab_operator.faults.pods import addresses_of
@@ -29,86 +45,63 @@ SAME_AGAIN_S: Final = 1.0
 
 
 def register(registry: kopf.OperatorRegistry, cache: Cache, served: tuple[str, ...]) -> None:
-    """Feeds the cache from kopf's watches of WATCHED. Our own resources are cached only where they are served
-    (everywhere, if nothing is named), though kopf watches all kinds in the same namespaces."""
+    """Registers a kopf handler for each kind in `WATCHED`, which feeds the cache (step 1).
+
+    kopf watches all kinds in the same namespaces, but the lab's custom resources are cached only in the
+    served namespaces. An empty tuple means that all namespaces are served.
+    """
     for kind in WATCHED:
         info = RESOURCES[kind]
         group, _, version = info.api_version.rpartition("/")
-        kopf.on.event(group, version, info.plural, id=f"cache-{info.plural}", registry=registry)(
-            _handler(kind, info.api_version, cache, served if kind in KINDS else ())
-        )
+        handler = _create_handler(kind, info.api_version, cache, served if kind in KINDS else ())
+        kopf.on.event(group, version, info.plural, id=f"cache-{info.plural}", registry=registry)(handler)
 
 
-def _handler(kind: str, api_version: str, cache: Cache, only_in: tuple[str, ...]) -> Any:
-    async def seen(event: Mapping[str, Any], **_: Any) -> None:
+def _create_handler(kind: str, api_version: str, cache: Cache, namespaces: tuple[str, ...]) -> Any:
+    """Returns a kopf handler that applies the watch events of one kind to the cache (step 2).
+
+    The handler ignores objects outside `namespaces`, unless that tuple is empty.
+    """
+
+    async def on_event(event: Mapping[str, Any], **_: Any) -> None:
         obj = {"apiVersion": api_version, **event["object"], "kind": kind}
-        if only_in and obj["metadata"].get("namespace") not in only_in:
+        if namespaces and obj["metadata"].get("namespace") not in namespaces:
             return
+        deleted = event["type"] == "DELETED"
         if kind == "Pod":
-            _note_addresses(cache, obj, gone=event["type"] == "DELETED")
-        if event["type"] == "DELETED" or not is_kept(obj, cache):
+            _update_pod_addresses(cache, obj, deleted=deleted)
+        if deleted or not is_kept(obj, cache):
             cache.drop(obj)
         else:
             cache.put(obj)
         if kind == "Pod":
             for watcher in cache.pod_watchers:
-                watcher(obj, event["type"] == "DELETED")
+                watcher(obj, deleted)
 
-    return seen
+    return on_event
 
 
-def _note_addresses(cache: Cache, pod: Object, *, gone: bool = False) -> None:
-    """A pod that has finished has given its address back, and one in its node's network has none."""
+def _update_pod_addresses(cache: Cache, pod: Object, *, deleted: bool = False) -> None:
+    """Records the pod's IP addresses in the cache, or removes them if the pod has none of its own.
+
+    A finished pod has released its addresses, and a `hostNetwork` pod uses those of its node.
+    """
     finished = (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
-    if gone or finished or (pod.get("spec") or {}).get("hostNetwork"):
+    if deleted or finished or (pod.get("spec") or {}).get("hostNetwork"):
         cache.pod_addresses.pop(key_of(pod), None)
     elif addresses := addresses_of(pod):  # A list may be older than the watch.
         cache.pod_addresses[key_of(pod)] = addresses
 
 
-async def fill(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: str) -> None:
-    """Makes the cache what the API server has now.
-
-    At the start: the first reconciles see a whole world, not what watches happen to have brought so
-    far. Later: kopf does not tell of what was deleted while a watch was interrupted. Kinds that the
-    API server does not know are passed over. `served` is where resources of ours are served, empty for
-    everywhere; `home` is where the agents are besides.
-    """
-    for kind in WATCHED:
-        scopes: Iterable[str | None] = (None,)
-        if served and RESOURCES[kind].namespaced:
-            scopes = served if kind in KINDS else sorted({*served, home})
-        before = cache.keys(kind)
-        listed: set[Key] = set()
-        unlisted_pods = set(cache.pod_addresses) if kind == "Pod" else set()
-        for namespace in scopes:
-            try:
-                objects = await kube.list(kind, namespace)
-            except NotFound:
-                log.info("the API server does not know %s yet", kind)
-                objects = []
-            for obj in objects:
-                if kind == "Pod":
-                    _note_addresses(cache, obj)
-                    unlisted_pods.discard(key_of(obj))
-                if is_kept(obj, cache):
-                    cache.put(obj)
-                    listed.add(key_of(obj))
-        # Objects that arrived during the list are newer than it.
-        for gone in unlisted_pods:
-            cache.pod_addresses.pop(gone, None)
-        for gone in before - listed:
-            known = cache.get(*gone)
-            if known is not None:
-                log.info("%s is gone, which no watch reported", gone)
-                cache.drop(known)
-
-
 def keys_to_wake(key: Key, obj: Object, cache: Cache) -> set[Key]:
-    """Returns the keys to reconcile because `obj` changed or was deleted.
+    """Returns the keys to reconcile because `obj` changed or was deleted (step 3).
 
-    Itself; its controller, if that is of our kinds; the system whose label it carries, or that selects it;
-    and any resource that refers to it as its system.
+    They are the keys of:
+
+    - the object itself, if it is one of the lab's custom resources;
+    - its owners, if they are among the lab's custom resources;
+    - for a built-in object, the system whose labels it carries, and the systems that select it;
+    - for a system, the LoadTests and faults that refer to it.
     """
     keys = {key} if key.kind in KINDS else systems_of(obj, cache)
     metadata = obj["metadata"]
@@ -119,39 +112,90 @@ def keys_to_wake(key: Key, obj: Object, cache: Cache) -> set[Key]:
     if key.kind not in KINDS and labels.get(SYSTEM_KIND) in KINDS and SYSTEM_NAME in labels:
         keys.add(Key(labels[SYSTEM_KIND], key.namespace, labels[SYSTEM_NAME]))
     if key.kind in SYSTEMS:
-        keys |= _dependents(key, cache)
+        keys |= _find_dependents(key, cache)
     return keys
 
 
-def _dependents(system: Key, cache: Cache) -> set[Key]:
-    """LoadTests and faults that name the system."""
-    wanted = {"kind": system.kind, "name": system.name}
-    found = set()
+def _find_dependents(system: Key, cache: Cache) -> set[Key]:
+    """Returns the keys of the LoadTests and faults that refer to the system."""
+    dependents: set[Key] = set()
     for kind in ("LoadTest", *FAULTS):
         for obj in cache.list(kind, system.namespace):
             spec = obj.get("spec") or {}
-            named = spec.get("system") or (spec.get("selector") or {}).get("system") or {}
-            if {name: named.get(name) for name in wanted} == wanted:
-                found.add(Key(kind, system.namespace, obj["metadata"]["name"]))
-    return found
+            reference = spec.get("system") or (spec.get("selector") or {}).get("system") or {}
+            if (reference.get("kind"), reference.get("name")) == (system.kind, system.name):
+                dependents.add(Key(kind, system.namespace, obj["metadata"]["name"]))
+    return dependents
+
+
+def wake_on_changes(cache: Cache, queue: WorkQueue) -> None:
+    """Makes every later change of the cache put the keys that it concerns into the queue (step 4)."""
+
+    def on_change(key: Key, old: Object | None, new: Object | None) -> None:
+        obj = new if new is not None else old
+        if obj is not None:
+            for affected_key in keys_to_wake(key, obj, cache):
+                queue.wake(affected_key)
+
+    cache.listen(on_change)
+
+
+async def fill(cache: Cache, kube: KubeClient, served: tuple[str, ...], home: str) -> None:
+    """Lists every watched kind, and makes the cache match the result.
+
+    At the start, this lets the first reconciles see all objects, and not only those that the watches have
+    delivered so far. Later, it finds the deletions that kopf missed while a watch was interrupted. Kinds that
+    the API server does not know are skipped.
+
+    If no namespaces are named as served, all are listed. Otherwise the built-in kinds are also listed in the
+    operator's own namespace, where the agents run.
+    """
+    for kind in WATCHED:
+        scopes: Iterable[str | None] = (None,)
+        if served and RESOURCES[kind].namespaced:
+            scopes = served if kind in KINDS else sorted({*served, home})
+        # Only objects known before the list can be missing from it: later arrivals are newer than the list.
+        known_keys = cache.keys(kind)
+        listed_keys: set[Key] = set()
+        unlisted_pods = set(cache.pod_addresses) if kind == "Pod" else set()
+        for namespace in scopes:
+            try:
+                objects = await kube.list(kind, namespace)
+            except NotFound:
+                log.info("the API server does not know %s yet", kind)
+                objects = []
+            for obj in objects:
+                if kind == "Pod":
+                    _update_pod_addresses(cache, obj)
+                    unlisted_pods.discard(key_of(obj))
+                if is_kept(obj, cache):
+                    cache.put(obj)
+                    listed_keys.add(key_of(obj))
+        for deleted_key in unlisted_pods:
+            cache.pod_addresses.pop(deleted_key, None)
+        for deleted_key in known_keys - listed_keys:
+            cached = cache.get(*deleted_key)
+            if cached is not None:
+                log.info("%s is gone, which no watch reported", deleted_key)
+                cache.drop(cached)
 
 
 def login(connection: Connection, registry: kopf.OperatorRegistry) -> None:
-    """Makes kopf use the operator client's current connection.
+    """Registers a kopf login handler that supplies the same credentials as the operator's own client uses.
 
-    kopf asks at the start and when the API server has refused the last one. This never reports a lack of
-    credentials: the leader lock decides when a refused process exits.
+    kopf calls the handler at the start, and whenever the API server has refused the previous credentials. The
+    handler never reports a lack of credentials: the leader lock decides when a refused process exits.
     """
-    given: list[Login] = []
+    last_login: list[Login] = []
 
-    async def now(**_: Any) -> Login:
-        refused = given[0].credential if given else None
-        found = await asyncio.to_thread(Login.to, connection, refused)
-        if given and found.credential == refused:
+    async def on_login(**_: Any) -> Login:
+        refused = last_login[0].credential if last_login else None
+        new_login = await asyncio.to_thread(Login.to, connection, refused)
+        if last_login and new_login.credential == refused:
             log.warning("the API server refuses the operator's credentials, and there are no newer ones yet")
             await asyncio.sleep(SAME_AGAIN_S)
-            found = await asyncio.to_thread(Login.to, connection, refused)
-        given[:] = [found]
-        return found
+            new_login = await asyncio.to_thread(Login.to, connection, refused)
+        last_login[:] = [new_login]
+        return new_login
 
-    kopf.on.login(registry=registry, id="faultlab", backoff=SAME_AGAIN_S)(now)
+    kopf.on.login(registry=registry, id="faultlab", backoff=SAME_AGAIN_S)(on_login)

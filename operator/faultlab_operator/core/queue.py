@@ -1,7 +1,10 @@
-"""A work queue that never reconciles the same object concurrently.
+"""A work queue that never reconciles the same object concurrently: the last step of the path in `watch.py`.
 
-Invariants: one reconcile per key at a time; no lost wake-up (one during a reconcile causes another); a
-failing key backs off and does not delay others.
+Invariants:
+
+- Each key has at most one reconcile running.
+- No wake-up is lost: a wake-up during a reconcile causes another reconcile.
+- A failing key backs off, and does not delay other keys.
 """
 
 import asyncio
@@ -25,19 +28,45 @@ BACKOFF_S: Final = (0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0)
 """The retry delays after consecutive failures of one key; the last one repeats."""
 
 PARALLEL: Final = 16
-"""Reconciles of different keys at once; further ones wait for a place."""
+"""How many keys are reconciled at once. Further keys wait for a free slot."""
 
 
 class Reconciler(Protocol):
-    """Brings one object's world to what its spec says. Level-triggered: computes everything afresh."""
+    """Makes the cluster match an object's spec. It is level-triggered: it gets a key, and no event.
+
+    Example:
+
+        class GreetingReconciler:
+            def __init__(self, services: Services) -> None:
+                self._services = services
+
+            async def reconcile(self, key: Key) -> float | None:
+                greeting = self._services.cache.get(*key)
+                if greeting is None:
+                    return None  # It was deleted.
+                await self._services.kube.apply(build_config_map(greeting))
+                return 60.0  # Run again in a minute, or sooner after a change.
+    """
 
     async def reconcile(self, key: Key) -> float | None:
-        """Reconciles `key` now; the object may be gone. Returns the seconds after which to requeue it even if
-        nothing changes, None for never. An exception causes a retry with backoff."""
+        """Reconciles the object with this key, which may have been deleted.
+
+        Returns the seconds after which to reconcile it again even if nothing changes, or None to wait for a
+        change. An exception causes a retry with backoff.
+        """
 
 
 class WorkQueue:
-    """Deduplicated keys with a time each; `run` feeds them to their kinds' reconcilers."""
+    """Holds each key once, with the time at which it is due, and passes due keys to their kinds' reconcilers.
+
+    Example:
+
+        queue = WorkQueue(SystemClock())
+        key = Key("Greeting", "default", "hello")
+        queue.wake(key, 5.0)
+        queue.wake(key)  # Replaces the later time, so the key is reconciled once, now.
+        await queue.run({"Greeting": GreetingReconciler(services)})  # Runs until cancelled.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -48,32 +77,32 @@ class WorkQueue:
         self._started: dict[Key, float] = {}
         self._failures: dict[Key, int] = {}
         self.ended: Counter[tuple[str, str]] = Counter()
-        """Reconciles by kind and by how they ended: `ok` or `error`."""
+        """The number of finished reconciles, by kind and outcome (`ok` or `error`)."""
         self.took_s: defaultdict[str, float] = defaultdict(float)
-        """How long they took, by kind."""
+        """The total time spent in reconciles, by kind."""
         self._changed = asyncio.Event()
         self._places = asyncio.Semaphore(PARALLEL)
 
     def wake(self, key: Key, after: float = 0.0) -> None:
         """Schedules `key` in `after` seconds, unless it is already due sooner."""
-        last = self._started.get(key)
-        at = self._clock.monotonic() + after
-        if last is not None:
-            at = max(at, last + MIN_INTERVAL_S)
-        if key in self._due and self._due[key] <= at:
+        last_start = self._started.get(key)
+        due_at = self._clock.monotonic() + after
+        if last_start is not None:
+            due_at = max(due_at, last_start + MIN_INTERVAL_S)
+        if key in self._due and self._due[key] <= due_at:
             return
-        self._due[key] = at
-        heapq.heappush(self._heap, (at, next(self._order), key))
+        self._due[key] = due_at
+        heapq.heappush(self._heap, (due_at, next(self._order), key))
         self._changed.set()
 
     async def run(self, reconcilers: Mapping[str, Reconciler]) -> None:
-        """Reconciles until cancelled; then cancels what is running and waits for it."""
+        """Reconciles keys until cancelled, then cancels the running reconciles and waits for them."""
         try:
             while True:
                 self._changed.clear()
-                pause = self._start_due(reconcilers)
+                wait_s = self._start_due(reconcilers)
                 try:
-                    async with asyncio.timeout(pause):
+                    async with asyncio.timeout(wait_s):
                         await self._changed.wait()
                 except TimeoutError:
                     continue
@@ -84,7 +113,10 @@ class WorkQueue:
             await asyncio.gather(*running, return_exceptions=True)
 
     def _start_due(self, reconcilers: Mapping[str, Reconciler]) -> float | None:
-        """Starts every key that is due and free; returns the seconds until the next one."""
+        """Starts a reconcile for every key that is due and not running.
+
+        Returns the seconds until the next key is due, or None if no key is waiting.
+        """
         now = self._clock.monotonic()
         if len(self._started) > 1024:
             self._started = {key: at for key, at in self._started.items() if at > now - MIN_INTERVAL_S}
@@ -97,7 +129,7 @@ class WorkQueue:
                 return at - now
             heapq.heappop(self._heap)
             if key in self._running:
-                # Stays due: _finished pushes it again.
+                # The key stays in `_due`, so the running `_reconcile` pushes it again when it ends.
                 continue
             del self._due[key]
             reconciler = reconcilers.get(key.kind)
@@ -107,45 +139,46 @@ class WorkQueue:
         return None
 
     async def _reconcile(self, key: Key, reconciler: Reconciler) -> None:
-        again: float | None = None
+        """Runs one reconcile, and schedules the next: as the reconciler requested, or with backoff."""
+        requeue_after_s: float | None = None
         try:
             async with self._places:
-                again = await self._timed(key, reconciler)
+                requeue_after_s = await self._timed(key, reconciler)
             self._failures.pop(key, None)
         except asyncio.CancelledError:
             raise
         except Exception as error:
             failures = self._failures.get(key, 0)
             self._failures[key] = failures + 1
-            again = BACKOFF_S[min(failures, len(BACKOFF_S) - 1)]
+            requeue_after_s = BACKOFF_S[min(failures, len(BACKOFF_S) - 1)]
             log.warning(
                 "%s: %s: %s; again in %.1f s",
                 key,
                 type(error).__name__,
                 error,
-                again,
+                requeue_after_s,
                 exc_info=log.isEnabledFor(logging.DEBUG) or not _expected(error),
             )
         finally:
             self._running.pop(key, None)
             if key in self._due:
-                # Woken meanwhile; its place in the heap may have been used up while it was running.
+                # The key was woken during the reconcile, and its heap entry may have been popped meanwhile.
                 at = max(self._due.pop(key), self._clock.monotonic())
                 self.wake(key, at - self._clock.monotonic())
-        if again is not None:
-            self.wake(key, again)
+        if requeue_after_s is not None:
+            self.wake(key, requeue_after_s)
 
     async def _timed(self, key: Key, reconciler: Reconciler) -> float | None:
-        began_s, how = self._clock.monotonic(), "error"
+        began_s, outcome = self._clock.monotonic(), "error"
         try:
-            again = await reconciler.reconcile(key)
-            how = "ok"
-            return again
+            requeue_after_s = await reconciler.reconcile(key)
+            outcome = "ok"
+            return requeue_after_s
         finally:
-            self.ended[key.kind, how] += 1
+            self.ended[key.kind, outcome] += 1
             self.took_s[key.kind] += self._clock.monotonic() - began_s
 
 
 def _expected(error: Exception) -> bool:
-    """Whether the message alone says enough: errors of the lab's own tree name thing and remedy."""
+    """Returns whether the error's message says enough, so that it is logged without a traceback."""
     return isinstance(error, OperatorError | TimeoutError | OSError)

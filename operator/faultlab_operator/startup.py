@@ -1,0 +1,52 @@
+"""Makes the operator start faster and use less memory. Nothing here changes what the operator does.
+
+The savings depend on the order of imports, which is why `main` does not import `Operator` itself:
+
+1. `defer_unused_libraries` runs before anything imports kopf or `kubernetes`.
+2. `load_kind_names` and `create_operator` do the two large imports, with the garbage collector paused.
+"""
+
+from asyncio.sslproto import SSLProtocol
+from typing import TYPE_CHECKING, Final
+
+from faultlab.fast_imports import without_collections
+from faultlab_operator.core.lazy_packages import defer_package
+from faultlab_operator.core.settings import Settings
+
+if TYPE_CHECKING:
+    from faultlab_operator.process import Operator
+
+TLS_BUFFER_BYTES: Final = 32 << 10
+"""The size of a TLS connection's read buffer: two TLS records."""
+
+
+def defer_unused_libraries() -> None:
+    """Keeps the synchronous half of `kubernetes` out of memory.
+
+    Call this before anything imports `kubernetes` or kopf.
+    """
+    defer_package("kubernetes")
+    defer_package("kubernetes.utils")  # Only its `quantity` is used.
+
+
+def load_kind_names() -> list[str]:
+    """Imports the models of all custom resources, and returns the names of their kinds."""
+    with without_collections():
+        from faultlab_operator.kinds import KINDS
+    return list(KINDS)
+
+
+def create_operator(settings: Settings) -> "Operator":
+    """Imports the rest of the operator, including kopf, and returns an `Operator` that is not running yet."""
+    with without_collections():
+        from faultlab_operator.process import Operator
+    shrink_tls_buffers()
+    return Operator(settings)
+
+
+def shrink_tls_buffers() -> None:
+    """Lowers the read buffer of every later TLS connection from asyncio's 256 KiB to `TLS_BUFFER_BYTES`.
+
+    The buffers add up, because kopf keeps a connection open for each kind that it watches.
+    """
+    SSLProtocol.max_size = TLS_BUFFER_BYTES
