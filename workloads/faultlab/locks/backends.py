@@ -16,7 +16,9 @@ class Backend(NamedTuple):
     """A lock implementation and its URL defaults."""
 
     make: Callable[..., Locker]
-    """Takes addresses, a timeout in seconds, a user, a password, and each requested option as True."""
+    """The factory. It takes addresses, a timeout in seconds, a user, a password, and each requested option as
+    True.
+    """
     port: int
     """The default port."""
     shortest_lease_s: float
@@ -38,7 +40,8 @@ def _redlock(
 ) -> Locker:
     if sys.platform == "win32":
         raise LockError("locks on Redis need poll(2), which Windows lacks: use etcd:// or raft://")
-    from faultlab.locks.redlock import UPTIME, Redlock
+    from faultlab.locks.redlock import Redlock
+    from faultlab.locks.redlock_variants import UPTIME_COMMAND
     from faultlab.locks.servers import Servers
 
     if len(addresses) % 2 == 0:
@@ -46,7 +49,7 @@ def _redlock(
             f"Redlock needs an odd number of servers, not {len(addresses)}: one fewer would "
             "tolerate as many failures, and one more would tolerate another"
         )
-    servers = Servers(addresses, timeout_s, greeting=UPTIME if delayed_restart else (), **login)
+    servers = Servers(addresses, timeout_s, greeting=UPTIME_COMMAND if delayed_restart else (), **login)
     return Redlock(servers, count=count, delayed_restart=delayed_restart)
 
 
@@ -103,17 +106,19 @@ SCHEMES: Final = {
 
 
 def locker(url: str, lease_s: float, timeout_s: float | None = None) -> Locker:
-    """The locker for `SCHEME://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]...][/DATABASE][?OPTION&...]` and
-    leases of this length. `timeout_s`: how long to wait for one answer; by default a fraction of the lease.
+    """Creates a client of the lock backend that a URL names, for leases of `lease_s` seconds.
 
-    Raises LockError that says what to write instead.
+    The URL is `SCHEME://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]...][/DATABASE][?OPTION&...]`. `timeout_s` is
+    how long to wait for one reply; by default it is a fraction of the lease.
+
+    Raises LockError for an invalid URL or lease, with a message that says what to write instead.
     """
     scheme, _, rest = url.partition("://")
     backend = SCHEMES.get(scheme)
-    shown = re.sub(r"(^|(?<=://))(?!.*://).*@", "***@", url)  # errors end up in logs
+    masked_url = re.sub(r"(^|(?<=://))(?!.*://).*@", "***@", url)  # errors end up in logs
     if backend is None or not rest:
-        examples = ", ".join(each.example for each in SCHEMES.values())
-        raise LockError(f"{shown!r} names no backend: write one like {examples}")
+        examples = ", ".join(known.example for known in SCHEMES.values())
+        raise LockError(f"{masked_url!r} names no backend: write one like {examples}")
     if lease_s < backend.shortest_lease_s:
         raise LockError(
             f"{scheme}:// needs a lease of at least {backend.shortest_lease_s:g} s, not {lease_s:g} s"
@@ -122,7 +127,7 @@ def locker(url: str, lease_s: float, timeout_s: float | None = None) -> Locker:
     login, at, hosts = rest.rpartition("@")
     user, _, password = login.partition(":")
     servers = [host.strip().partition("/") for host in hosts.rstrip("/").split(",")]
-    addresses = [_address(host, backend.port, shown) for host, _, _ in servers]
+    addresses = [_address(host, backend.port, masked_url) for host, _, _ in servers]
     # The database at the end of the URL applies to every server that names none.
     databases = [_database(path or servers[-1][2], backend, scheme) for _, _, path in servers]
     return backend.make(
@@ -146,20 +151,24 @@ def _database(path: str, backend: Backend, scheme: str) -> int:
 
 
 def _options(query: str, backend: Backend, scheme: str) -> dict[str, bool]:
-    given = [each for each in query.split("&") if each]
-    for option in given:
+    """Converts a URL's query into keyword arguments for the backend.
+
+    Raises LockError for an unknown option.
+    """
+    requested = [option for option in query.split("&") if option]
+    for option in requested:
         if option not in backend.options:
             known = " and ".join(backend.options) or "no options"
             raise LockError(f"{scheme}:// does not know {option!r}: it takes {known}")
-    return {backend.options[option]: True for option in given}
+    return {backend.options[option]: True for option in requested}
 
 
 def _address(text: str, port: int, url: str) -> tuple[str, int]:
-    """`HOST`, `HOST:PORT`, `[::1]:PORT`."""
-    host, colon, given = text.rpartition(":")
+    """Parses `HOST`, `HOST:PORT` or `[::1]:PORT` into host and port. `url` is for the error message."""
+    host, colon, port_text = text.rpartition(":")
     if not colon or text.endswith("]"):
-        host, given = text, str(port)
+        host, port_text = text, str(port)
     host = host.removeprefix("[").removesuffix("]")
-    if not host or not re.fullmatch(r"[0-9]{1,5}", given) or not 0 < int(given) < 65536:
+    if not host or not re.fullmatch(r"[0-9]{1,5}", port_text) or not 0 < int(port_text) < 65536:
         raise LockError(f"{text!r} in {url!r} is not an address: write HOST or HOST:PORT")
-    return host, int(given)
+    return host, int(port_text)

@@ -1,9 +1,9 @@
 """The interface of a distributed lock, independent of its backend.
 
-A lock is a lease: it ends by itself when its time is over, or a holder that died would keep it for ever. So a
-holder that was paused may come back after its time, believe that it still holds the lock, and write. Only a
-*fencing token* protects from that: a number that grows with each holder, and that the
-protected resource compares.
+A lock is a lease: it expires by itself, because otherwise a holder that died would keep it forever. So a
+holder that was paused may resume after its lease has run out, believe that it still holds the lock, and
+write. Only a *fencing token* protects against that: a number that grows with each holder, and that the
+protected resource compares with the highest one it has seen.
 """
 
 from types import TracebackType
@@ -18,11 +18,17 @@ class LockError(Exception):
 
 
 class Busy(LockError):
-    """Another client held the lock for the whole wait. Definite: the caller has nothing to release."""
+    """Another client held the lock for the whole wait. The outcome is certain: there is nothing to release.
+
+    try:
+        hold = client.acquire("nightly-report", lease_s=10, wait_s=0)
+    except Busy:
+        print("another client is writing the report")
+    """
 
 
 class Lost(LockError):
-    """The hold is over: its time ran out, or somebody else has the lock. Definite."""
+    """The caller certainly no longer holds the lock: its lease ran out, or another client has the lock."""
 
 
 class Unsure(LockError):
@@ -31,11 +37,20 @@ class Unsure(LockError):
 
 
 class Hold(NamedTuple):
-    """An acquired lock."""
+    """An acquired lock, as `Locker.acquire` returns it. Pass it to `extend` and `release`.
+
+    import time
+    from faultlab.locks import locker
+
+    with locker("etcd://127.0.0.1:2379", lease_s=10) as client:
+        hold = client.acquire("nightly-report", lease_s=10, wait_s=5)
+        print(f"token {hold.token}, valid for {hold.valid_until - time.monotonic():.1f} s")
+        client.release(hold)
+    """
 
     name: str
     secret: str
-    """Identifies this hold; it authorizes extending and releasing."""
+    """A value that identifies this acquisition, and authorizes extending and releasing it."""
     valid_until: float
     """The lease's end by the local `time.monotonic()`; after it another client may hold the lock."""
     token: int | None = None
@@ -43,10 +58,29 @@ class Hold(NamedTuple):
 
 
 class Locker(Protocol):
-    """A client of one lock backend. Not thread-safe."""
+    """A client of one lock backend, as `locker` creates it. It is not thread-safe.
 
-    looks: int
-    """How often it has checked for ownership: once per acquisition, and again at each wake-up."""
+        from faultlab.locks import locker
+
+        with locker("redis://127.0.0.1:6379", lease_s=10) as client:
+            hold = client.acquire("nightly-report", lease_s=10, wait_s=5)
+            hold = client.extend(hold, lease_s=10)
+            client.release(hold)
+
+    The backends inherit from this class, which gives them `attempts`.
+    """
+
+    looks: int = 0
+    """Deprecated: use `attempts`. The count is stored here, so that subclasses that override it still work."""
+
+    @property
+    def attempts(self) -> int:
+        """How often this client has tried to get a lock: once per `acquire`, and at each retry or wake-up."""
+        return self.looks
+
+    @attempts.setter
+    def attempts(self, count: int) -> None:
+        self.looks = count
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Acquires the lock for `lease_s`, waiting up to `wait_s` (None: forever). Raises Busy on a timeout,

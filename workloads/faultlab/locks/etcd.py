@@ -21,14 +21,14 @@ from types import TracebackType
 from typing import Any, Final, NamedTuple, Self, TypeVar
 from urllib.parse import quote
 
-from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, LockError, Lost, Unsure
+from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, Locker, LockError, Lost, Unsure
 from faultlab.locks.etcd_client import EtcdClient, libraries
 
 PREFIX: Final = "/faultlab/locks/"
 RETRY_S: Final = 0.05
 """The pause after a request that no member answered."""
 QUICK: Final = 0.25
-"""The part of the timeout after which another member is asked, as long as members answer quickly."""
+"""The share of the timeout after which another member is tried, as long as members reply quickly."""
 SLOWER: Final = 4
 """A reply may take this many times as long as the previous one."""
 RECHECK_AFTER_LEASES: Final = 3
@@ -53,13 +53,17 @@ class Place(NamedTuple):
     revision: int
     """The key's create revision."""
     first: int
-    """The revision of the key that was made first: its owner holds the lock."""
+    """The create revision of the oldest key in the queue, whose owner holds the lock."""
     valid_until: float
-    """The lease's end, as `Hold` has it."""
+    """The end of the lease, as in `Hold.valid_until`."""
 
 
-class EtcdLock:
-    """A `Locker` on an etcd cluster."""
+class EtcdLock(Locker):
+    """A `Locker` on an etcd cluster.
+
+    with EtcdLock([("127.0.0.1", 2379)], timeout_s=1.0) as client:
+        client.release(client.acquire("nightly-report", lease_s=10, wait_s=5))
+    """
 
     def __init__(
         self,
@@ -69,7 +73,7 @@ class EtcdLock:
         password: str | None = None,
     ) -> None:
         """`timeout_s` is the longest wait for one member; the next one is usually tried sooner."""
-        self.looks = 0
+        self.attempts = 0
         self._grpc, self._rpc = libraries()
         self._endpoints = list(endpoints)
         self._login: dict[str, Any] = {"user": user, "password": password}
@@ -86,7 +90,7 @@ class EtcdLock:
         self._spare: Lease | None = None
         """The last lease after its release; it has no key, and no late request can give it one."""
         self._left: int | None = None
-        """A lease that is to be revoked, or its key would stay in the queue until it is over."""
+        """A lease that must still be revoked, or its key would stay in the queue until the lease expires."""
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Acquires the lock; see `Locker.acquire` for arguments and errors. The lease is kept alive while its
@@ -95,17 +99,17 @@ class EtcdLock:
         deadline = math.inf if wait_s is None else began + wait_s
         lease: Lease | None = None
         while True:
-            spare = False
+            uses_spare_lease = False
             try:
                 self._revoke_left()
                 if lease is None:
                     lease, self._spare = self._spare, None
-                    spare = lease is not None
+                    uses_spare_lease = lease is not None
                 if lease is None or lease.ttl_s != ttl_s:
                     lease = Lease(self._ask(lambda client: client.grant(ttl_s)), ttl_s)
                 hold = self._queue(name, lease, deadline)
             except (Lost, Unsure) as error:
-                if spare and isinstance(error, Lost):  # the spare lease had already expired
+                if uses_spare_lease and isinstance(error, Lost):  # the spare lease had already expired
                     lease = None
                     continue
                 now = time.monotonic()
@@ -126,14 +130,14 @@ class EtcdLock:
         """Renews the lease; an etcd lease keeps the length that it was granted with."""
         key = _key(hold.name, int(hold.secret, 16))
 
-        def both(client: EtcdClient) -> tuple[float, int, Any]:
+        def renew_and_read_key(client: EtcdClient) -> tuple[float, int, Any]:
             began = time.monotonic()
-            left = client.keep_alive(int(hold.secret, 16))
-            found = client.transact([self._get(key=key)])
-            return began, left(), found.responses[0].response_range.kvs
+            await_ttl = client.keep_alive(int(hold.secret, 16))
+            response = client.transact([self._get(key=key)])
+            return began, await_ttl(), response.responses[0].response_range.kvs
 
-        began, ttl_s, found = self._ask(both)
-        if ttl_s <= 0 or [each.create_revision for each in found] != [hold.token]:
+        began, ttl_s, keys = self._ask(renew_and_read_key)
+        if ttl_s <= 0 or [stored.create_revision for stored in keys] != [hold.token]:
             raise Lost(
                 f"{hold.name} is no longer held: its {'key is gone' if ttl_s > 0 else 'lease expired'}"
             )
@@ -143,15 +147,16 @@ class EtcdLock:
         """Releases the lock."""
         lease, rpc, unanswered = int(hold.secret, 16), self._rpc, self._unanswered
         key = _key(hold.name, lease)
-        mine = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=hold.token)
+        is_same_key = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=hold.token)
         delete = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=key))
         try:
-            done = self._ask(lambda client: client.transact([delete], [mine])).succeeded
+            was_deleted = self._ask(lambda client: client.transact([delete], [is_same_key])).succeeded
         except Unsure:
             self._left = lease
             raise
-        # Before its lease is over, the key can only have gone by a first request that was not answered.
-        if not done and (self._unanswered == unanswered or time.monotonic() >= hold.valid_until):
+        # Before its lease expires, the key can only have been deleted by an earlier request whose reply was
+        # lost.
+        if not was_deleted and (self._unanswered == unanswered or time.monotonic() >= hold.valid_until):
             raise Lost(f"{hold.name} is no longer held: its lease expired")
         if self._last is not None and self._last.id == lease:
             if self._last.reusable:
@@ -174,37 +179,42 @@ class EtcdLock:
         self.close()
 
     def _queue(self, name: str, lease: Lease, deadline: float) -> Hold:
-        """Takes a place in the queue, or finds the one that the lease has there, and waits for its turn.
-        Raises Busy if the deadline comes first, and Lost if the lease is over before."""
-        self.looks += 1
-        place = self._ask(lambda client: self._enqueue(client, name, lease))
-        valid_until = place.valid_until
-        while place.first < place.revision:
-            before = self._ask(lambda client: self._predecessor(client, name, place))
-            if before is None:
+        """Joins the lock's queue, or finds the lease's position in it, and waits until that position is
+        first.
+
+        Raises Busy if the deadline comes first, and Lost if the lease expires first.
+        """
+        self.attempts += 1
+        position = self._ask(lambda client: self._enqueue(client, name, lease))
+        valid_until = position.valid_until
+        while position.first < position.revision:
+            predecessor = self._ask(lambda client: self._predecessor(client, name, position))
+            if predecessor is None:
                 break
             left_s = deadline - time.monotonic()
             if left_s <= 0:
                 raise Busy(f"{name} is held by somebody else")
-            notified = self._await(before, min(left_s, RECHECK_AFTER_LEASES * lease.ttl_s), lease)
+            notified = self._await(predecessor, min(left_s, RECHECK_AFTER_LEASES * lease.ttl_s), lease)
             if not notified and time.monotonic() >= deadline:  # no more requests after a timeout
                 raise Busy(f"{name} is held by somebody else")
-            self.looks += 1
+            self.attempts += 1
             valid_until = self._ask(lambda client: _kept(client, lease))
-        return Hold(name, f"{lease.id:x}", valid_until, place.revision)
+        return Hold(name, f"{lease.id:x}", valid_until, position.revision)
 
     def _enqueue(self, client: EtcdClient, name: str, lease: Lease) -> Place:
         """Appends a key to the queue unless this lease already has one, and renews the lease."""
         rpc, key, began = self._rpc, _key(name, lease.id), time.monotonic()
-        left = client.keep_alive(lease.id)
+        await_ttl = client.keep_alive(lease.id)
         absent = rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=0)
         put = rpc.RequestOp(request_put=rpc.PutRequest(key=key, lease=lease.id))
         first = self._get(**_keys(name), limit=1, sort_order="ASCEND", sort_target="CREATE")
-        done = client.transact([put, first], [absent], [self._get(key=key), first])
-        if (ttl_s := left()) <= 0:
+        response = client.transact([put, first], [absent], [self._get(key=key), first])
+        if (ttl_s := await_ttl()) <= 0:
             raise Lost(f"the lease expired while acquiring {name}")
-        own, owner = done.responses
-        revision = done.header.revision if done.succeeded else own.response_range.kvs[0].create_revision
+        own, owner = response.responses
+        revision = (
+            response.header.revision if response.succeeded else own.response_range.kvs[0].create_revision
+        )
         return Place(key, revision, owner.response_range.kvs[0].create_revision, began + ttl_s)
 
     def _predecessor(self, client: EtcdClient, name: str, place: Place) -> dict[str, Any] | None:
@@ -217,11 +227,11 @@ class EtcdLock:
             sort_target="CREATE",
             max_create_revision=place.revision - 1,
         )
-        done = client.transact([own, before])
-        ours, earlier = (answer.response_range.kvs for answer in done.responses)
+        response = client.transact([own, before])
+        ours, earlier = (reply.response_range.kvs for reply in response.responses)
         if not ours:
             raise Lost(f"the lease expired while waiting for {name}")
-        return {"key": earlier[0].key, "since": done.header.revision} if earlier else None
+        return {"key": earlier[0].key, "since": response.header.revision} if earlier else None
 
     def _get(self, **what: Any) -> Any:
         return self._rpc.RequestOp(request_range=self._rpc.RangeRequest(**what))
@@ -234,15 +244,17 @@ class EtcdLock:
                 self._revoke_left(members=1)
 
     def _revoke_left(self, members: int | None = None) -> None:
-        """Revokes the abandoned lease; raises Unsure."""
+        """Revokes the abandoned lease, if any, trying up to `members` members. Raises Unsure."""
         if (lease := self._left) is not None:
             with suppress(Lost):
                 self._ask(lambda client: client.revoke(lease), members)
             self._left = None
 
     def _await(self, before: dict[str, Any], wait_s: float, lease: Lease) -> bool:
-        """Waits until the predecessor's key changes (True), or a timeout. A partitioned member sends no
-        events; the waiter notices at its next lease renewal."""
+        """Waits until the predecessor's key changes, and returns False if `wait_s` passes first.
+
+        A partitioned member sends no events; the waiter notices that at its next lease renewal.
+        """
         request_timeout_s, until = self._request_timeout_s, time.monotonic() + wait_s
 
         def wait(client: EtcdClient) -> bool:
@@ -262,13 +274,13 @@ class EtcdLock:
         return self._ask_one(question)
 
     def _ask_one(self, question: Callable[[EtcdClient], ResultT]) -> ResultT:
-        """Asks only the first endpoint, and moves it to the end if it does not answer."""
+        """Runs the request on the first endpoint, and moves that endpoint to the end if it does not reply."""
         (host, port), began = self._endpoints[0], time.monotonic()
         try:
             if self._client is None:
                 self._client = EtcdClient(host, port, self._request_timeout_s, **self._login)
             self._client.timeout_s = self._request_timeout_s
-            answer = question(self._client)
+            response = question(self._client)
         except (self._grpc.RpcError, TimeoutError) as error:
             code = error.code() if isinstance(error, self._grpc.Call) else None
             if code is self._grpc.StatusCode.NOT_FOUND:
@@ -278,12 +290,12 @@ class EtcdLock:
             self._unanswered += 1
             if self._unanswered % len(self._endpoints) == 0:  # all may be slow: wait longer
                 self._request_timeout_s = min(self._timeout_s, 2 * self._request_timeout_s)
-            why = error.details() if isinstance(error, self._grpc.Call) else str(error)
-            raise Unsure(f"etcd at {host}:{port}: {why or code}") from error
+            reason = error.details() if isinstance(error, self._grpc.Call) else str(error)
+            raise Unsure(f"etcd at {host}:{port}: {reason or code}") from error
         self._answered_at = time.monotonic()
         took_s = self._answered_at - began
         self._request_timeout_s = min(self._timeout_s, max(self._quick_s, SLOWER * took_s))
-        return answer
+        return response
 
 
 def _kept(client: EtcdClient, lease: Lease) -> float:

@@ -1,7 +1,7 @@
 """The etcd calls that a lock needs, over one connection: transactions, leases and watches.
 
-The messages are aetcd's, whose own client is for asyncio; the channel under them is gRPC's plain one, which
-answers a thread sooner. Whatever goes wrong is a `RpcError` or a TimeoutError.
+The messages come from aetcd, whose own client is for asyncio. They are sent over gRPC's synchronous channel,
+which has less latency for a thread. Every failure raises `RpcError` or TimeoutError.
 """
 
 import importlib
@@ -24,7 +24,7 @@ class EtcdClient:
     def __init__(
         self, host: str, port: int, timeout_s: float, user: str | None = None, password: str | None = None
     ) -> None:
-        """A failed login raises like any other request."""
+        """Connects, and logs in if there is a password. A failed login raises like any other request."""
         grpc, self.rpc = libraries()
         self.RpcError = grpc.RpcError
         self.timeout_s = timeout_s
@@ -34,8 +34,8 @@ class EtcdClient:
         if password is not None:
             request = self.rpc.AuthenticateRequest(name=user or "", password=password)
             try:
-                answer = self.rpc.AuthStub(self._channel).Authenticate(request, timeout=timeout_s)
-                self._with = {"metadata": (("token", answer.token),)}
+                response = self.rpc.AuthStub(self._channel).Authenticate(request, timeout=timeout_s)
+                self._with = {"metadata": (("token", response.token),)}
             except grpc.RpcError as error:
                 # Like etcdctl, go on without a login, so that clients can get theirs before it is required.
                 if error.details() != "etcdserver: authentication is not enabled":
@@ -48,7 +48,7 @@ class EtcdClient:
     def transact(
         self, operations: Sequence[Any], provided: Sequence[Any] = (), otherwise: Sequence[Any] = ()
     ) -> Any:
-        """Does all operations in one step if every comparison holds, else the other ones."""
+        """Atomically runs `operations` if every comparison in `provided` is true, and `otherwise` if not."""
         request = self.rpc.TxnRequest(compare=provided, success=operations, failure=otherwise)
         return self._kv.Txn(request, timeout=self.timeout_s, **self._with)
 
@@ -58,7 +58,7 @@ class EtcdClient:
         return int(self._leases.LeaseGrant(request, timeout=self.timeout_s, **self._with).ID)
 
     def revoke(self, lease: int) -> None:
-        """Ends a lease, and with it its keys."""
+        """Revokes a lease, which deletes its keys."""
         request = self.rpc.LeaseRevokeRequest(ID=lease)
         self._leases.LeaseRevoke(request, timeout=self.timeout_s, **self._with)
 
@@ -72,38 +72,38 @@ class EtcdClient:
     def await_change(self, key: bytes, since: int, wait_s: float, lease: int, every_s: float) -> bool:
         """Returns whether the key changed after revision `since`, or the lease ended, within `wait_s`. Renews
         the lease every `every_s` meanwhile, which keeps many waiters cheap."""
-        over, asking, until = threading.Event(), threading.Lock(), time.monotonic() + wait_s
-        silent: list[Exception] = []
+        finished, renewal_lock, until = threading.Event(), threading.Lock(), time.monotonic() + wait_s
+        renewal_errors: list[Exception] = []
 
         def requests() -> Iterator[Any]:
-            wanted = self.rpc.WatchCreateRequest(key=key, start_revision=since + 1)
-            yield self.rpc.WatchRequest(create_request=wanted)
-            while not over.wait(every_s):
-                with asking:
+            watch = self.rpc.WatchCreateRequest(key=key, start_revision=since + 1)
+            yield self.rpc.WatchRequest(create_request=watch)
+            while not finished.wait(every_s):
+                with renewal_lock:
                     try:
-                        if over.is_set() or self.keep_alive(lease)() <= 0:
+                        if finished.is_set() or self.keep_alive(lease)() <= 0:
                             break
                     except (self.RpcError, TimeoutError) as error:
-                        silent.append(error)
+                        renewal_errors.append(error)
                         break
             # etcd keeps a watch open after its requests have ended, so the call has to be cancelled.
-            over.set()
-            answers.cancel()
+            finished.set()
+            responses.cancel()
 
-        answers = self.rpc.WatchStub(self._channel).Watch(requests(), timeout=wait_s, **self._with)
+        responses = self.rpc.WatchStub(self._channel).Watch(requests(), timeout=wait_s, **self._with)
         try:
-            next((answer for answer in answers if answer.events or answer.canceled), None)
+            next((response for response in responses if response.events or response.canceled), None)
         except self.RpcError:
             # Either side may see the deadline first, and each reports a different error.
-            if not over.is_set() and time.monotonic() < until - CLOSE_S:
+            if not finished.is_set() and time.monotonic() < until - CLOSE_S:
                 raise
         finally:
-            over.set()
-            answers.cancel()
-            with asking:  # nobody else may read the next answer about the lease
+            finished.set()
+            responses.cancel()
+            with renewal_lock:  # nobody else may read the next reply about the lease
                 pass
-        if silent:
-            raise silent[0]
+        if renewal_errors:
+            raise renewal_errors[0]
         return time.monotonic() < until
 
     def close(self) -> None:
@@ -122,21 +122,22 @@ class _KeepAlives:
         threading.Thread(target=self._listen, name="etcd leases", daemon=True).start()
 
     def ask(self, request: Any, timeout_s: float) -> Callable[[], int]:
+        """Sends a renewal. Returns a function that waits for the reply and returns the new TTL in seconds."""
         until = time.monotonic() + timeout_s
         self._asked.put(request)
 
-        def answer() -> int:
+        def await_ttl() -> int:
             while True:
                 try:
-                    got = self._answered.get(timeout=max(0.0, until - time.monotonic()))
+                    response = self._answered.get(timeout=max(0.0, until - time.monotonic()))
                 except queue.Empty:
                     raise TimeoutError("no answer about the lease") from None
-                if isinstance(got, Exception):
-                    raise got
-                if got.ID == request.ID:
-                    return int(got.TTL)
+                if isinstance(response, Exception):
+                    raise response
+                if response.ID == request.ID:
+                    return int(response.TTL)
 
-        return answer
+        return await_ttl
 
     def close(self) -> None:
         self._asked.put(None)
@@ -145,17 +146,17 @@ class _KeepAlives:
     def _listen(self) -> None:
         """Reads replies in the background, because the stream has no per-reply deadline."""
         try:
-            for answer in self._stream:
-                self._answered.put(answer)
+            for response in self._stream:
+                self._answered.put(response)
             self._answered.put(TimeoutError("etcd ended the stream of its leases"))
         except Exception as error:
             self._answered.put(error)
 
 
 def libraries() -> tuple[Any, Any]:
-    """gRPC and etcd's messages; raises LockError where they are not installed."""
-    # gRPC's own resolver merges lines of /etc/hosts that share a name: where members have one in common
-    # beside their own, each one's name would lead to the first of them.
+    """Returns the modules of gRPC and of etcd's messages. Raises LockError if they are not installed."""
+    # gRPC's own resolver merges lines of /etc/hosts that share a name. If the members share a name besides
+    # their own, every member's name would resolve to the first member.
     os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
     try:
         return importlib.import_module("grpc"), importlib.import_module("aetcd.rpc")

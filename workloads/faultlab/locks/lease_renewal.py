@@ -15,7 +15,12 @@ RETRY_S: Final = 0.05
 
 
 class KeptHold:
-    """Renews a hold in a background thread, which needs exclusive use of the locker.
+    """Renews a lock's lease in a background thread, which needs exclusive use of the locker.
+
+        hold = client.acquire("nightly-report", lease_s=10, wait_s=5)
+        with LeaseRenewer(client, hold, lease_s=10, on_lost=print) as renewer:
+            time.sleep(60)
+        client.release(renewer.hold)
 
     `on_lost` is called once, from another thread, when the lock is lost or the lease runs out, even if a
     renewal is still blocked on a silent server. `on_extended` gets each renewed hold and must return quickly.
@@ -32,8 +37,10 @@ class KeptHold:
         at_most_s: float = math.inf,
         on_extended: Callable[[Hold], object] = lambda _: None,
     ) -> None:
-        """`notice_s`: how long before the lease's end the owner is notified. `at_most_s`: the limit on
-        renewals, so that a hung holder does not keep the lock forever."""
+        """`notice_s` is how long before the lease's end `on_lost` is called.
+
+        After `at_most_s` the renewals stop, so that a hung holder does not keep the lock forever.
+        """
         self.hold = hold
         self._locker = locker
         self._lease_s = lease_s
@@ -45,8 +52,8 @@ class KeptHold:
         self._done = threading.Event()
         self._notifying = threading.Lock()
         self._threads = [
-            threading.Thread(target=each, name=f"lock {hold.name}", daemon=True)
-            for each in (self._keep, self._watch)
+            threading.Thread(target=loop, name=f"lock {hold.name}", daemon=True)
+            for loop in (self._keep, self._watch)
         ]
 
     def __enter__(self) -> Self:
@@ -57,7 +64,7 @@ class KeptHold:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Stops extending. The hold is still to be released."""
+        """Stops renewing. The caller must still release the lock."""
         self._done.set()
         for thread in self._threads:
             thread.join()

@@ -1,7 +1,7 @@
 """The locks of redis-py and etcd3 behind the `Locker` interface, so that the lab can judge them as they are.
 
 Neither has a fencing token, and neither says when its lease began. The adapters note the start of each
-attempt, which is the earliest moment at which the server can have started the lease. Each library is imported
+attempt, which is the earliest time at which the server can have started the lease. Each library is imported
 on use: that saves start-up time, and etcd3 needs a protobuf setting that affects the whole process.
 """
 
@@ -14,14 +14,14 @@ from contextlib import contextmanager
 from types import SimpleNamespace
 from typing import Any, Self
 
-from faultlab.locks.contract import Busy, Hold, LockError, Lost, Unsure
+from faultlab.locks.contract import Busy, Hold, Locker, LockError, Lost, Unsure
 
 
-class _LibraryLock:
+class _LibraryLock(Locker):
     """Tracks attempts and holds, and turns the library's connection errors into Unsure."""
 
     def __init__(self, client: Any, errors: tuple[type[Exception], ...]) -> None:
-        self.looks = 0
+        self.attempts = 0
         self._client = client
         self._errors = errors
         self._attempted_at = 0.0
@@ -39,8 +39,10 @@ class _LibraryLock:
         self.close()
 
     def _timed(self, attempt: Callable[..., Any]) -> Callable[..., Any]:
+        """Wraps a library's function, so that each call counts as an attempt and its start time is noted."""
+
         def timed(*args: Any) -> Any:
-            self.looks += 1
+            self.attempts += 1
             self._attempted_at = time.monotonic()
             return attempt(*args)
 
@@ -58,7 +60,7 @@ class _LibraryLock:
             raise Unsure(f"no answer: {error or type(error).__name__}") from error
 
     def _use(self, hold: Hold, lock: Any, action: Callable[[Any], bool]) -> None:
-        """Raises Lost unless the action finds the lock still held."""
+        """Calls `action` on the library's lock, and raises Lost unless it finds the lock still held."""
         with self._request():
             if lock is None or not action(lock):
                 raise Lost(f"{hold.name} is no longer held: its lease expired")
@@ -96,6 +98,7 @@ class RedisPyLock(_LibraryLock):
         self._use(hold, self._locks.pop(hold.secret, None), lambda lock: self._owned(lock.release))
 
     def _owned(self, method: Callable[..., object], *args: object) -> bool:
+        """Calls a method of redis-py's lock, and returns False if this client no longer owns the lock."""
         try:
             method(*args)
         except self._not_owned:
@@ -104,7 +107,7 @@ class RedisPyLock(_LibraryLock):
 
 
 class Etcd3Lock(_LibraryLock):
-    """`etcd3.Lock`: one key with a lease, through one member. Every release wakes all who wait."""
+    """`etcd3.Lock`: one key with a lease, through one member. Every release wakes all waiters."""
 
     def __init__(
         self, address: tuple[str, int], timeout_s: float, user: str | None, password: str | None

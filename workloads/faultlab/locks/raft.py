@@ -24,7 +24,7 @@ from redis.backoff import NoBackoff
 from redis.exceptions import RedisError, ResponseError
 from redis.retry import Retry
 
-from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, LockError, Lost, Unsure
+from faultlab.locks.contract import TIMEOUT_S, Busy, Hold, Locker, LockError, Lost, Unsure
 
 RETRY_S: Final = 0.05
 """The pause after an unanswered request, and between two polls."""
@@ -39,8 +39,12 @@ _SECRET: Final = re.compile(r"[0-9a-f]{16}")
 _Command = tuple[str | int, ...]
 
 
-class RaftLock:
-    """A `Locker` on a RaftCluster, through any of its members."""
+class RaftLock(Locker):
+    """A `Locker` on a RaftCluster, through any of its members.
+
+    with RaftLock([("127.0.0.1", 7000)], timeout_s=1.0) as client:
+        client.release(client.acquire("nightly-report", lease_s=10, wait_s=5))
+    """
 
     def __init__(
         self,
@@ -50,7 +54,7 @@ class RaftLock:
         password: str | None = None,
     ) -> None:
         """The members are tried in turn, the next one once a request has failed."""
-        self.looks = 0
+        self.attempts = 0
         self._members: list[Any] = [
             Redis(
                 host=host,
@@ -69,47 +73,51 @@ class RaftLock:
 
     def acquire(self, name: str, lease_s: float, wait_s: float | None) -> Hold:
         """Acquires the lock; see `Locker.acquire` for arguments and errors. However short the wait, it tries
-        every member before it raises Unsure, and clears expired places from the queue before it raises
+        every member before it raises Unsure, and clears expired entries from the queue before it raises
         Busy."""
-        answered = time.monotonic()
-        deadline = math.inf if wait_s is None else answered + wait_s
-        place = _Place(name, lease_s)
+        answered_at = time.monotonic()
+        deadline = math.inf if wait_s is None else answered_at + wait_s
+        entry = _Place(name, lease_s)
         held, failures = False, 0
         try:
             while True:
-                self.looks += 1
-                doubt = None
+                self.attempts += 1
+                failure = None
                 try:
-                    token = self._advance(place, deadline)
+                    token = self._advance(entry, deadline)
                     if token is not None:
                         held = True
-                        return Hold(name, place.secret, place.renewed_at + lease_s, token)
-                    answered, failures = time.monotonic(), 0
+                        return Hold(name, entry.secret, entry.renewed_at + lease_s, token)
+                    answered_at, failures = time.monotonic(), 0
                 except Unsure as error:
-                    doubt, failures = error, failures + 1
+                    failure, failures = error, failures + 1
                 now = time.monotonic()
-                if doubt and failures >= len(self._members) and now >= min(deadline, answered + TIMEOUT_S):
-                    raise doubt
-                if not doubt and now >= deadline and place.blocked:
+                if (
+                    failure
+                    and failures >= len(self._members)
+                    and now >= min(deadline, answered_at + TIMEOUT_S)
+                ):
+                    raise failure
+                if not failure and now >= deadline and entry.blocked:
                     raise Busy(f"{name} is held by somebody else")
                 if now >= deadline + TIMEOUT_S:
-                    raise doubt or Unsure(f"the store answers too slowly to tell whether {name} is free")
-                if doubt or (place.polls and not place.gone):
+                    raise failure or Unsure(f"the store answers too slowly to tell whether {name} is free")
+                if failure or (entry.polls and not entry.gone):
                     time.sleep(max(0.0, min(RETRY_S, deadline - now)))
         except _NotAQueue as error:
             raise LockError(
                 f"the key {name!r} holds data, not a lock: choose another name for the lock"
             ) from error
         finally:
-            if place.secret and not held:
+            if entry.secret and not held:
                 with suppress(LockError):
-                    self._leave(name, place.secret)
+                    self._leave(name, entry.secret)
 
     def extend(self, hold: Hold, lease_s: float) -> Hold:
         """Renews the lease; see `Locker.extend` for errors."""
         began = time.monotonic()
-        (there,) = self._ask(("PEXPIRE", _key(hold.name, hold.secret), _ms(lease_s)))
-        if not there:
+        (exists,) = self._ask(("PEXPIRE", _key(hold.name, hold.secret), _ms(lease_s)))
+        if not exists:
             raise Lost(_OVER.format(hold.name))
         return hold._replace(valid_until=began + lease_s)
 
@@ -122,7 +130,7 @@ class RaftLock:
                 if attempt == len(self._members) - 1 or time.monotonic() >= hold.valid_until:
                     raise
             else:
-                # An earlier attempt may have removed the place without our hearing of it.
+                # An earlier attempt, whose reply was lost, may have removed the entry.
                 if removed or (attempt and time.monotonic() < hold.valid_until):
                     return
                 raise Lost(_OVER.format(hold.name))
@@ -152,7 +160,10 @@ class RaftLock:
         return self._claim(place, place.ahead)
 
     def _block(self, place: "_Place", left_s: float) -> int | None:
-        """Waits to be woken, at most until the entry is due for renewal."""
+        """Blocks in LOCKWAIT, at most until the entry is due for renewal.
+
+        Returns the token if the lock is ours.
+        """
         renew_in_s = place.renewed_at + place.lease_s / RENEWALS - time.monotonic()
         blocks_s = max(0.001, min(left_s, renew_in_s, LONGEST_BLOCK_S))
         (woken,) = self._ask(("LOCKWAIT", place.name, place.secret, _ms(blocks_s)), blocks_s=blocks_s)
@@ -169,36 +180,41 @@ class RaftLock:
         return None
 
     def _claim(self, place: "_Place", asked: Sequence[str]) -> int | None:
-        """Joins the queue or renews the entry, removes entries known to have expired, and checks those in
-        `asked`. Returns the token if the entry is first."""
+        """Joins the queue or renews the entry, and returns the fencing token if the entry is first.
+
+        In the same request, it removes entries that are known to have expired, and checks whether the entries
+        in `secrets_to_check` are still alive.
+        """
         name, lease_ms, began = place.name, _ms(place.lease_s), time.monotonic()
         change: list[_Command] = [("SREM", name, *place.gone)] if place.gone else []
         if not place.secret:
             place.secret = secrets.token_hex(8)
             change += ("SET", _key(name, place.secret), "", "PX", lease_ms), ("SADD", name, place.secret)
-        keys = [_key(name, each) for each in (place.secret, *asked)]
-        # Sent together, these are carried out in their order.
-        *_, (*_, found, queue), token, there = self._ask(
+        keys = [_key(name, secret) for secret in (place.secret, *asked)]
+        # Pipelined commands are executed in order.
+        *_, (*_, values, queue), token, exists = self._ask(
             *(("MULTI",), *change, ("MGET", *keys), ("SMEMBERS", name), ("EXEC",)),
             ("SESSION", "OPEN", "TTL", 1),
             ("PEXPIRE", keys[0], lease_ms),
         )
         if not all(map(_SECRET.fullmatch, queue)):
-            raise _NotAQueue  # its members must not be cleared away as expired places
-        if not there or place.secret not in queue:
-            place.secret, place.ahead, place.gone = "", [], []  # too late: at the end of the queue again
+            raise _NotAQueue  # its members must not be cleared away as expired entries
+        if not exists or place.secret not in queue:
+            place.secret, place.ahead, place.gone = "", [], []  # expired: rejoin at the end of the queue
             return None
         place.ahead = queue[: queue.index(place.secret)]
-        place.gone = [each for each, value in zip(asked, found[1:], strict=True) if value is None]
-        place.gone = [each for each in place.gone if each in place.ahead]
-        place.blocked = any(value is not None for value in found[1:])
+        place.gone = [secret for secret, value in zip(asked, values[1:], strict=True) if value is None]
+        place.gone = [secret for secret in place.gone if secret in place.ahead]
+        place.blocked = any(value is not None for value in values[1:])
         place.renewed_at = began
         return None if place.ahead else int(token)
 
     def _leave(self, name: str, secret: str) -> bool:
         """Leaves the queue; returns whether the entry still existed."""
-        *_, (there, _) = self._ask(("MULTI",), ("DEL", _key(name, secret)), ("SREM", name, secret), ("EXEC",))
-        return bool(there)
+        *_, (existed, _) = self._ask(
+            ("MULTI",), ("DEL", _key(name, secret)), ("SREM", name, secret), ("EXEC",)
+        )
+        return bool(existed)
 
     def _ask(self, *commands: _Command, blocks_s: float = 0.0) -> list[Any]:
         """Pipelines the commands and returns their replies. Raises Unsure on a missing reply or a refusal;
@@ -210,20 +226,23 @@ class RaftLock:
             connection.send_packed_command(connection.pack_commands(commands))
             if blocks_s:
                 connection.can_read(blocks_s)  # the socket's timeout counts from the end of this wait
-            answers = [_answer(connection) for _ in commands]
-            for answer in answers:
-                for each in answer if isinstance(answer, list) else [answer]:
-                    if isinstance(each, ResponseError):
-                        raise each
-            return answers
+            replies = [_answer(connection) for _ in commands]
+            for reply in replies:
+                results = reply if isinstance(reply, list) else [reply]  # EXEC replies with a list
+                for result in results:
+                    if isinstance(result, ResponseError):
+                        raise result
+            return replies
         except (RedisError, OSError) as error:
             if str(error).startswith("WRONGTYPE"):
                 raise _NotAQueue(str(error)) from error
             if isinstance(error, ResponseError) and "LOCKWAIT" in str(error).upper():
                 raise _CannotBlock from error
             self._members.append(self._members.pop(0))
-            sure = isinstance(error, ResponseError) and not str(error).startswith("UNKNOWN")
-            raise Unsure(f"{'refused' if sure else 'no answer'}: {error or type(error).__name__}") from error
+            is_refusal = isinstance(error, ResponseError) and not str(error).startswith("UNKNOWN")
+            raise Unsure(
+                f"{'refused' if is_refusal else 'no answer'}: {error or type(error).__name__}"
+            ) from error
         finally:
             if connection is not None:
                 pool.release(connection)
@@ -238,7 +257,7 @@ class _CannotBlock(LockError):
 
 
 class _Place:
-    """A position in a lock's queue."""
+    """One client's entry in a lock's queue, and what the client knows about the entries ahead of it."""
 
     def __init__(self, name: str, lease_s: float) -> None:
         self.name = name
@@ -252,6 +271,7 @@ class _Place:
         self.blocked = False
         """Whether the last request found a live entry ahead."""
         self.polls = False
+        """Whether the client polls, because a member refused LOCKWAIT."""
         self.renewed_at = 0.0
 
 

@@ -6,7 +6,7 @@ clients make the attempts slower, so with a fixed delay there is a number of cli
 attempt gets a majority.
 
 So the delay grows with the time that the last attempt took. Exponential backoff would also grow while the
-lock is merely held. That is unfair: whoever has waited longest would ask least often.
+lock is merely held. That is unfair: the client that has waited longest would try least often.
 """
 
 from typing import Final
@@ -24,9 +24,10 @@ caller in a hurry must not miss its chance for that."""
 
 
 def delay_range_s(attempt_s: float, wait_s: float, left_s: float) -> tuple[float, float]:
-    """Returns the range of the next delay, for a caller that waits `wait_s` in all, of which `left_s` remain.
+    """Returns the minimum and maximum of the next delay, after an attempt that took `attempt_s`.
 
-    It exceeds `left_s` only if that is less than the usual limit, so a long delay never ends the wait early.
+    The caller waits `wait_s` in total, of which `left_s` remain. The maximum exceeds `left_s` only if that is
+    less than `BASE_LIMIT_S`, so a long delay never ends the wait early.
     """
     limit_s = min(ATTEMPTS_PER_LIMIT * attempt_s, HIGHEST_LIMIT_S, SHARE_OF_WAIT * wait_s, left_s)
     return SHORTEST_S, max(limit_s, USUAL_LIMIT_S)

@@ -35,7 +35,7 @@ class Refused(Exception):
 
 
 class Servers:
-    """Connections to some servers, made when they are needed. Nothing is sent twice."""
+    """Connections to several Redis servers, opened on demand. No command is sent twice."""
 
     def __init__(
         self,
@@ -55,7 +55,8 @@ class Servers:
         self.names = [host_port(*address) for address in addresses]
         self._lines: list[_Line] = []
         for address, database in zip(addresses, databases or [0] * len(addresses), strict=True):
-            setup = [each for each in (login, ("SELECT", str(database)) if database else ()) if each]
+            select_database = ("SELECT", str(database)) if database else ()
+            setup = [command for command in (login, select_database) if command]
             self._lines.append(_Line(address, timeout_s, setup, tuple(greeting), self._poll))
 
     def __len__(self) -> int:
@@ -64,50 +65,52 @@ class Servers:
     @property
     def greetings(self) -> list[Any]:
         """Returns each server's reply to the greeting; None before it is connected."""
-        return [line.greeted for line in self._lines]
+        return [connection.greeted for connection in self._lines]
 
     def ask(self, *command: str | int, quorum: int = 0) -> list[Any]:
-        """Each server's answer in order; in its place Refused where it did, and NoAnswer where none came in
-        time.
+        """Sends a command to all servers, and returns their replies in the servers' order.
 
-        With `quorum` it returns once that many agree, or once that many have answered and agreement is out
-        of reach. Servers that have yet to answer then have NOT_AWAITED.
+        An error reply is returned as `Refused`, and a reply that did not come in time as `NoAnswer`.
+
+        With `quorum`, it returns once that many servers have succeeded, or once that many have replied and
+        success is out of reach. Servers that have yet to reply then have NOT_AWAITED.
         """
         packed = hiredis.pack_command(command)
         now = time.monotonic()
         if now - self._asked_at > IDLE_S:
-            for line in self._with_news(0.0):  # late replies and closed connections
-                line.go_on()
+            for connection in self._with_news(0.0):  # late replies and closed connections
+                connection.go_on()
         self._asked_at = now
-        due = agreed = answered = 0
-        for line in self._lines:
-            line.ask(packed, now)
-            due += line.due > 0
+        pending = successes = replied = 0
+        for connection in self._lines:
+            connection.ask(packed, now)
+            pending += connection.due > 0
         # The first servers have probably replied by now. A single server gets a blocking read.
-        ready = [line for line in self._lines if line.connected]
+        ready = [connection for connection in self._lines if connection.connected]
         flags = 0 if len(ready) == len(self._lines) == 1 else socket.MSG_DONTWAIT
         while True:
-            for line in ready:
-                was_due = line.due
-                line.go_on(flags)
-                if was_due and not line.due:
-                    due -= 1
-                    agreed += agrees(line.answer)
-                    answered += not isinstance(line.answer, Exception)
-                    if quorum and agreed == quorum:
+            for connection in ready:
+                was_due = connection.due
+                connection.go_on(flags)
+                if was_due and not connection.due:
+                    pending -= 1
+                    successes += agrees(connection.answer)
+                    replied += not isinstance(connection.answer, Exception)
+                    if quorum and successes == quorum:
                         break
-            if not due or (0 < quorum <= answered and not quorum - due <= agreed < quorum):
+            # With a quorum, stop when it has succeeded, or when the pending replies cannot make it succeed.
+            if not pending or (0 < quorum <= replied and not quorum - pending <= successes < quorum):
                 break
             left_s = now + self._timeout_s - time.monotonic()
             if left_s <= 0:
                 self._give_up()
                 break
             ready = self._with_news(left_s)
-        return [NOT_AWAITED if line.due else line.answer for line in self._lines]
+        return [NOT_AWAITED if connection.due else connection.answer for connection in self._lines]
 
     def close(self) -> None:
-        for line in self._lines:
-            line.close()
+        for connection in self._lines:
+            connection.close()
 
     def __enter__(self) -> Self:
         return self
@@ -120,16 +123,16 @@ class Servers:
     def _with_news(self, wait_s: float) -> list["_Line"]:
         """Waits until a connection is ready, and returns all that are."""
         ready = dict(self._poll.poll(wait_s * 1000))
-        return [line for line in self._lines if line.number in ready]
+        return [connection for connection in self._lines if connection.number in ready]
 
     def _give_up(self) -> None:
-        for line in self._lines:
-            if line.due:
-                line.lose(f"no answer within {self._timeout_s:g} s")
+        for connection in self._lines:
+            if connection.due:
+                connection.lose(f"no answer within {self._timeout_s:g} s")
 
 
 def agrees(answer: Any) -> bool:
-    """Whether a server did what it was asked: OK, or a number above 0."""
+    """Returns whether a reply says that the command succeeded: OK, or a number above 0."""
     return answer == b"OK" or (isinstance(answer, int) and answer > 0)
 
 
@@ -156,7 +159,7 @@ class _Line:
         self._address = address
         self._timeout_s = timeout_s
         self._socket_timeout = struct.pack("ll", int(timeout_s), int(timeout_s % 1 * 1e6) or 1)
-        self._opening = [hiredis.pack_command(each) for each in (*setup, greeting) if each]
+        self._opening = [hiredis.pack_command(command) for command in (*setup, greeting) if command]
         self._setup_commands, self._has_greeting = len(setup), bool(greeting)
         self._poll = poll
         self._socket: socket.socket | None = None
@@ -217,8 +220,8 @@ class _Line:
         self._since = time.monotonic()
         self._reader.feed(received)
         try:
-            while self.connected and (answer := self._reader.gets()) is not _NOTHING:
-                self._take(answer)
+            while self.connected and (reply := self._reader.gets()) is not _NOTHING:
+                self._take(reply)
         except hiredis.ProtocolError as error:
             self.lose(str(error))
 
@@ -237,12 +240,12 @@ class _Line:
 
     def _take(self, answer: Any) -> None:
         self.due -= 1
-        opened, self._opened = self._opened, self._opened + 1
-        if opened < len(self._opening):
-            if opened < self._setup_commands and isinstance(answer, Refused):
+        reply_index, self._opened = self._opened, self._opened + 1
+        if reply_index < len(self._opening):
+            if reply_index < self._setup_commands and isinstance(answer, Refused):
                 self.close()
                 self.answer = answer
-            elif self._has_greeting and opened == len(self._opening) - 1:
+            elif self._has_greeting and reply_index == len(self._opening) - 1:
                 self.greeted = answer
         elif not self.due:
             self.answer = answer
@@ -259,7 +262,10 @@ class _Line:
         self._connect_next("it has no address")
 
     def _connect_next(self, why: str) -> None:
-        """Connects to the next address that the server's name resolves to."""
+        """Connects to the next address that the server's name resolves to.
+
+        If none is left, fails with `reason`.
+        """
         if self._socket is not None:
             self._poll.unregister(self.number)
             self._socket.close()

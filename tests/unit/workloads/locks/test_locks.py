@@ -242,9 +242,9 @@ def _silent_member_is_left(urls: dict[str, str], lost: str, scale: int) -> None:
             assert (next_hold.token or 0) > (hold.token or 0)
 
             with ThreadPoolExecutor(1) as pool:
-                looks = one.looks
+                attempts = one.attempts
                 waiting = pool.submit(one.acquire, name, lease_s, 2 * lease_s)
-                wait_until(lambda: one.looks != looks)
+                wait_until(lambda: one.attempts != attempts)
                 time.sleep(lease_s * 0.4)  # it waits, and has renewed its lease meanwhile
                 only(second)
                 other.release(next_hold)
@@ -265,11 +265,13 @@ def test_who_waits_for_etcds_lock_for_longer_than_the_lease_keeps_the_place(urls
             hold = first.acquire(name, LEASE_S, 0.0)
             pool = stack.enter_context(ThreadPoolExecutor(1))
             waiting = pool.submit(second.acquire, name, lease_s, LEASE_S)
-            wait_until(lambda: second.looks)
+            wait_until(lambda: second.attempts)
             time.sleep(2.5 * lease_s)  # Longer than the waiter's lease, even if etcd rounds it up to 2 s.
             first.release(hold)
             second.release(waiting.result())
-            assert_in_time(second.looks == 2, f"one look to join the queue, one at its turn: {second.looks}")
+            assert_in_time(
+                second.attempts == 2, f"one look to join the queue, one at its turn: {second.attempts}"
+            )
             third.release(third.acquire(name, LEASE_S, 0.0))
 
     retry_if_late(attempt, Lost)

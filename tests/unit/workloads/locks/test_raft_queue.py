@@ -256,7 +256,7 @@ def test_a_release_wakes_only_the_next_client(monkeypatch: pytest.MonkeyPatch) -
         world.begin(lambda client=client: work(client))
     began = world.now
     world.run()
-    assert sorted(client.looks for client in clients) == [1] + [2] * 19
+    assert sorted(client.attempts for client in clients) == [1] + [2] * 19
     assert world.now - began == pytest.approx(20 * 0.015), "the lock was idle between two holders"
 
 

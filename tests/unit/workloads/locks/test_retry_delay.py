@@ -50,7 +50,7 @@ def client(
 ) -> tuple[Redlock, Script]:
     script = Script(servers, chain(attempts, repeat((QUICK_S, GRANTED))))
     monkeypatch.setattr(redlock, "time", script)
-    return Redlock(cast("Servers", script), choose=max), script
+    return Redlock(cast("Servers", script), jitter=max), script
 
 
 @pytest.mark.parametrize("servers", [1, 5])
