@@ -1,20 +1,32 @@
-"""Injects network partitions; the kernel's tables are the only authoritative state.
+"""Injects network partitions by installing drop rules in the network namespaces of pods.
 
-The injector remembers only which namespaces to check. Table names identify their owners, so a restarted agent
-can resume.
+Each second an owner (an operator) sends all the partitions that it wants on this node. For each request:
+
+1. Open the network namespace of every pod that a drop rule names.
+2. Plan one nftables table for each injection and namespace, with the addresses whose packets it drops.
+3. Also open the namespaces in which the owner still has tables, but wants none any more.
+4. In all open namespaces at once, delete the owner's unplanned tables, and install or renew the planned ones.
+5. Close the namespaces, because an open descriptor would keep the network of a dead pod alive.
+
+`_ApplyOperation.run` follows these steps, and `tables.py` shows the rule. A drop rule that cannot be applied
+is reported in its pod's state, and does not stop the other rules.
+
+The kernel's tables are the only authoritative state, and the kernel ends a partition when its lease expires.
+The injector only tracks which namespaces to check. Table names identify their owners, so a restarted agent
+can adopt the tables of its predecessor.
 """
 
 import logging
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import wait
+from concurrent.futures import Future, wait
 from dataclasses import dataclass, field
 from functools import partial
 from typing import ClassVar, Final, TypeVar
 
 from faultlab_chaos.agent.containers import Container, ContainerFinder
 from faultlab_chaos.agent.namespaces import NetworkNamespace, host_namespaces
-from faultlab_chaos.contract.wire import InjectionState, Leftover, PartitionInjection, PodRef
+from faultlab_chaos.contract.wire import DropRule, InjectionState, Leftover, PartitionInjection, PodRef
 from faultlab_chaos.errors import ChaosError, ContainerNotFound, NamespaceRefused
 from faultlab_chaos.injectors.addresses import why_protected
 from faultlab_chaos.injectors.contract import CapabilityCheck
@@ -32,287 +44,164 @@ T = TypeVar("T")
 
 _log = logging.getLogger(__name__)
 _SWEEP_GRACE_S: Final = 1.0
+"""How long `tidy` waits after the end of a lease before it deletes the table."""
 
 
 @dataclass
-class _WantedTable:
-    """One table that an owner wants in one namespace."""
+class _TrackedNamespace:
+    """A pod's network namespace in which this agent has tables, or is about to install some."""
+
+    container: Container
+    """A container through which the namespace can be opened again."""
+    lease_ends_s: dict[str, float] = field(default_factory=dict)
+    """When the lease of each table ends, by table name, on the monotonic clock."""
+
+
+@dataclass
+class _PlannedTable:
+    """The table that one injection needs in one network namespace."""
 
     injection: PartitionInjection
     pod: PodRef
-    sources: set[str]
-
-
-@dataclass
-class _PodNetwork:
-    """A pod's namespace that has or had tables of ours."""
-
-    container: Container
-    tables: dict[str, float] = field(default_factory=dict)
-    """Table -> when its lease ends, on the monotonic clock."""
+    sources: set[str] = field(default_factory=set)
+    """The addresses whose packets the table drops."""
 
 
 class PartitionInjector:
-    """See `Injector`."""
+    """Makes pods on this node drop the packets that they receive from given addresses.
+
+    A drop rule works in one direction, so a symmetric partition needs a rule for each side. Every injection
+    has a lease: unless `apply` renews it, the kernel lets the packets through again, even if the agent has
+    died. All methods block and must be called from one thread, as `Injector` describes.
+
+    Example:
+        pod = PodRef("demo", "raft-0", container_id="containerd://4f1c...")
+        partition = PartitionInjection(
+            id="demo/isolate-leader/UID",
+            lease_ms=3000,
+            deaf=(DropRule(pod, sources=("10.244.1.7", "10.244.2.9")),),
+        )
+        injector = PartitionInjector(finder)
+        injector.tidy()  # Adopts the partitions of an earlier agent.
+        [state] = injector.apply("operator", [partition])  # Repeat each second to renew the lease.
+        assert state.applied, state.message
+        injector.apply("operator", [])  # Heals the partition.
+        injector.close()
+    """
 
     capability_checks: ClassVar[dict[str, CapabilityCheck]] = checks(lambda finder: PartitionInjector(finder))
 
     def __init__(self, finder: ContainerFinder) -> None:
         self._finder = finder
-        self._host = host_namespaces()
+        self._host_inodes = host_namespaces()
         self._workers = PodWorkers()
-        self._places: dict[int, _PodNetwork] = {}
-        self._adopted = False
+        self._tracked: dict[int, _TrackedNamespace] = {}
+        """The namespaces that contain this agent's tables, by inode."""
+        self._has_adopted = False
 
     def check(self, injection: PartitionInjection) -> None:
+        """Raises RequestRefused if the partition exceeds a limit, such as the number of pods or addresses."""
         check_partition(injection)
 
     def apply(self, owner: str, injections: Sequence[PartitionInjection]) -> list[InjectionState]:
-        states: list[InjectionState] = []
-        opened: dict[int, NetworkNamespace] = {}
-        try:
-            tables = self._open_wanted(owner, injections, opened, states)
-            self._open_active(owner, opened, tables)
-            states += self._settle(owner, opened, tables)
-        finally:
-            for namespace in opened.values():
-                namespace.close()
-        return states
+        """Installs or renews `injections`, and heals all other partitions of `owner`.
+
+        Returns the state of each injection on each of its pods. A failure is reported there, not raised.
+        """
+        operation = _ApplyOperation(owner, self._finder, self._workers, self._host_inodes, self._tracked)
+        return operation.run(injections)
 
     def active(self) -> list[InjectionState]:
-        """Returns the active partitions in the pods that this agent knows."""
+        """Reads the partitions whose lease has not expired from the kernel, in all tracked namespaces."""
         states: list[InjectionState] = []
-        for inode, place in list(self._places.items()):
-            cuts: list[Cut] = self._inside_place(inode, Partitions.read) or []
-            states += [_state_of(cut, place.container) for cut in cuts if cut.remaining_ms > 0]
+        for inode, tracked in list(self._tracked.items()):
+            cuts: list[Cut] = self._run_in_tracked(inode, Partitions.read) or []
+            states += [_make_active_state(cut, tracked.container) for cut in cuts if cut.remaining_ms > 0]
         return states
 
     def leftovers(self) -> list[Leftover]:
-        """Finds tables in any pod that this agent does not track, and so would never remove."""
-        found = []
-        for namespace, container in self._networks():
-            place = self._places.get(namespace.inode)
-            found += [
-                Leftover(container.container_id, f"nftables table {cut.table} of a partition")
-                for cut in self._workers.run(namespace, Partitions.read)
-                if place is None or cut.table not in place.tables
-            ]
-        return found
+        """Searches all pods for tables that this agent does not track, and so would never remove."""
+        leftovers: list[Leftover] = []
+        for namespace, container in self._iter_pod_namespaces():
+            tracked = self._tracked.get(namespace.inode)
+            for cut in self._workers.run(namespace, Partitions.read):
+                if tracked is None or cut.table not in tracked.lease_ends_s:
+                    description = f"nftables table {cut.table} of a partition"
+                    leftovers.append(Leftover(container.container_id, description))
+        return leftovers
 
     def tidy(self) -> None:
-        """Removes the empty tables of injections whose lease nobody renewed, and forgets dead pods."""
-        if not self._adopted:
-            self._adopted = True
-            self._adopt()
-        now = time.monotonic()
-        for inode, place in list(self._places.items()):
-            ended = {table for table, ends in place.tables.items() if ends + _SWEEP_GRACE_S < now}
-            if ended:
-                self._inside_place(inode, partial(_remove_expired, tables=ended))
-                self._forget(inode, ended)
+        """Deletes the empty tables that expired leases leave behind, and stops tracking them.
+
+        The first call also adopts the tables of an earlier agent.
+        """
+        if not self._has_adopted:
+            self._has_adopted = True
+            self._adopt_all()
+        now_s = time.monotonic()
+        for inode, tracked in list(self._tracked.items()):
+            expired_tables = {
+                table for table, end_s in tracked.lease_ends_s.items() if end_s + _SWEEP_GRACE_S < now_s
+            }
+            if expired_tables:
+                self._run_in_tracked(inode, partial(_delete_if_expired, tables=expired_tables))
+                self._untrack_tables(inode, expired_tables)
 
     def undo(self) -> None:
-        for inode, place in list(self._places.items()):
-            tables = set(place.tables)
-            self._inside_place(inode, partial(Partitions.heal, tables=tables))
-            self._forget(inode, tables)
+        """Heals the partitions of all owners."""
+        for inode, tracked in list(self._tracked.items()):
+            tables = set(tracked.lease_ends_s)
+            self._run_in_tracked(inode, partial(Partitions.heal, tables=tables))
+            self._untrack_tables(inode, tables)
 
     def close(self) -> None:
-        """Waits for what is still being closed."""
+        """Waits for the worker threads to end. Active partitions last until their leases expire."""
         self._workers.shutdown()
 
-    def _adopt(self) -> None:
-        """Looks into every running container's network: notes active cuts, removes expired ones."""
-        for namespace, container in self._networks():
+    def _adopt_all(self) -> None:
+        """Adopts the tables that an earlier agent left in any running pod."""
+        for namespace, container in self._iter_pod_namespaces():
             try:
-                self._adopt_in(namespace, container)
+                self._adopt_tables(namespace, container)
             except ChaosError as error:
                 _log.warning("cuts in container %s could not be read: %s", container.container_id, error)
 
-    def _networks(self) -> Iterator[tuple[NetworkNamespace, Container]]:
-        """Opens the network namespace of each running pod in turn."""
-        seen = set(self._host)
+    def _adopt_tables(self, namespace: NetworkNamespace, container: Container) -> None:
+        """Starts tracking the active tables of one namespace, and deletes its expired tables."""
+
+        def read_and_sweep(partitions: Partitions) -> list[Cut]:
+            cuts = partitions.read()
+            _delete_if_expired(partitions, {cut.table for cut in cuts})
+            return cuts
+
+        for cut in self._workers.run(namespace, read_and_sweep):
+            if cut.remaining_ms > 0:
+                tracked = self._tracked.setdefault(namespace.inode, _TrackedNamespace(container))
+                tracked.lease_ends_s[cut.table] = time.monotonic() + cut.remaining_ms / 1000
+
+    def _iter_pod_namespaces(self) -> Iterator[tuple[NetworkNamespace, Container]]:
+        """Yields the open network namespace of each running pod, with one of the pod's containers.
+
+        Each namespace is closed before the next is opened. Pods in the node's own network are skipped.
+        """
+        skipped_inodes = set(self._host_inodes)
         for container in self._finder.running():
             try:
                 with self._finder.open(container) as namespace:
-                    if namespace.inode not in seen:
-                        seen.add(namespace.inode)
+                    if namespace.inode not in skipped_inodes:
+                        skipped_inodes.add(namespace.inode)  # The containers of a pod share a namespace.
                         yield namespace, container
             except ChaosError as error:
                 _log.warning("container %s could not be inspected: %s", container.container_id, error)
 
-    def _open_wanted(
-        self,
-        owner: str,
-        wanted: Sequence[PartitionInjection],
-        opened: dict[int, NetworkNamespace],
-        states: list[InjectionState],
-    ) -> dict[int, dict[str, _WantedTable]]:
-        """Opens the namespaces of wanted pods; what cannot be applied goes to `states`."""
-        wanted_tables: dict[int, dict[str, _WantedTable]] = {}
-        refusals = {injection.id: _refusal(injection) for injection in wanted}
-        found = self._finder.find({deaf.pod for injection in wanted for deaf in injection.deaf})
-        inodes = {pod: self._open(container, opened) for pod, container in found.items()}
-        for injection in wanted:
-            for deaf in injection.deaf:
-                inode = inodes[deaf.pod]
-                refusal = refusals[injection.id] or (str(inode) if isinstance(inode, ChaosError) else "")
-                if refusal or isinstance(inode, ChaosError):
-                    states.append(_state(injection.id, owner, deaf.pod, message=refusal))
-                elif not all_sources(deaf):
-                    states.append(
-                        _state(injection.id, owner, deaf.pod, applied=True, message="nothing to cut")
-                    )
-                else:
-                    tables = wanted_tables.setdefault(inode, {})
-                    wanted_table = tables.setdefault(
-                        table_name(owner, injection.id), _WantedTable(injection, deaf.pod, set())
-                    )
-                    wanted_table.sources |= set(all_sources(deaf))
-        return wanted_tables
+    def _run_in_tracked(self, inode: int, work: Callable[[Partitions], T]) -> T | None:
+        """Runs `work` on the tables of a tracked namespace, and returns its result.
 
-    def _open(
-        self, container: Container | ContainerNotFound, opened: dict[int, NetworkNamespace]
-    ) -> int | ChaosError:
-        """The inode of its namespace, which is in `opened` then; or why it cannot be cut."""
-        if isinstance(container, ContainerNotFound):
-            return container
-        try:
-            namespace = self._finder.open(container)
-        except ChaosError as error:
-            return error
-        if namespace.inode in self._host or namespace.inode in opened:
-            namespace.close()
-        if namespace.inode in self._host:
-            return NamespaceRefused(
-                f"container {container.container_id} is in the node's own network (hostNetwork): cutting it "
-                "would cut the node; select pods with a network of their own"
-            )
-        opened.setdefault(namespace.inode, namespace)
-        self._places.setdefault(namespace.inode, _PodNetwork(container)).container = container
-        return namespace.inode
-
-    def _open_active(
-        self,
-        owner: str,
-        opened: dict[int, NetworkNamespace],
-        wanted_tables: dict[int, dict[str, _WantedTable]],
-    ) -> None:
-        """Opens the namespaces in which this owner has something that it does not want any more."""
-        for inode, place in list(self._places.items()):
-            if inode in opened:
-                continue
-            if of_owner(owner, place.tables) - set(wanted_tables.get(inode, {})):
-                namespace = self._open_place(inode, place)
-                if namespace is None:
-                    del self._places[inode]
-                else:
-                    opened[inode] = namespace
-
-    def _settle(
-        self,
-        owner: str,
-        opened: dict[int, NetworkNamespace],
-        wanted_tables: dict[int, dict[str, _WantedTable]],
-    ) -> list[InjectionState]:
-        """Makes this owner's tables exactly `wanted_tables`, in all opened namespaces at once."""
-        states: list[InjectionState] = []
-        started = []
-        for inode, namespace in opened.items():
-            wanted = wanted_tables.get(inode, {})
-            work = partial(self._settle_inside, owner=owner, place=self._places[inode], wanted_tables=wanted)
-            started.append((inode, self._workers.start(namespace, work)))
-        wait(result for _, result in started)  # All of them: the caller closes the namespaces.
-        for inode, result in started:
-            place = self._places[inode]
-            try:
-                states += result.result()
-            except ChaosError as error:
-                _log.warning("network of container %s: %s", place.container.container_id, error)
-                for wanted_table in wanted_tables.get(inode, {}).values():
-                    states.append(
-                        _state(wanted_table.injection.id, owner, wanted_table.pod, message=str(error))
-                    )
-            if not place.tables:
-                del self._places[inode]
-        return states
-
-    def _settle_inside(
-        self, partitions: Partitions, owner: str, place: _PodNetwork, wanted_tables: dict[str, _WantedTable]
-    ) -> list[InjectionState]:
-        states = []
-        existing = partitions.families()
-        unwanted = of_owner(owner, existing) - set(wanted_tables)
-        if unwanted:
-            partitions.heal(unwanted)
-            existing = {name: families for name, families in existing.items() if name not in unwanted}
-        for table in of_owner(owner, place.tables) - set(wanted_tables):
-            del place.tables[table]
-        for table, wanted_table in wanted_tables.items():
-            message = self._cut(partitions, table, wanted_table, owner, existing)
-            if not message:
-                existing.setdefault(table, frozenset())  # It counts from now on.
-                place.tables[table] = time.monotonic() + wanted_table.injection.lease_ms / 1000
-            lease_ms = 0 if message else wanted_table.injection.lease_ms
-            states.append(
-                _state(
-                    wanted_table.injection.id,
-                    owner,
-                    wanted_table.pod,
-                    not message,
-                    message,
-                    lease_ms=lease_ms,
-                )
-            )
-        return states
-
-    def _cut(
-        self,
-        partitions: Partitions,
-        table: str,
-        wanted_table: _WantedTable,
-        owner: str,
-        existing: Mapping[str, frozenset[Family]],
-    ) -> str:
-        """Applies or renews one table; why not, if it could not be."""
-        if table not in existing and len(existing) >= MAX_TABLES_PER_POD:
-            return f"{len(existing)} injections are active in this pod: at most {MAX_TABLES_PER_POD} at once"
-        label = Label(owner, wanted_table.injection.id, wanted_table.pod.namespace, wanted_table.pod.name)
-        lease_ms = wanted_table.injection.lease_ms
-        families = existing.get(table, frozenset())
-        try:
-            partitions.cut(table, label, sorted(wanted_table.sources), lease_ms, existing=families)
-        except ChaosError as error:
-            return str(error)
-        return ""
-
-    def _adopt_in(self, namespace: NetworkNamespace, container: Container) -> None:
-        def read_cuts(partitions: Partitions) -> list[Cut]:
-            cuts = partitions.read()
-            _remove_expired(partitions, {cut.table for cut in cuts})
-            return cuts
-
-        for cut in self._workers.run(namespace, read_cuts):
-            if cut.remaining_ms > 0:
-                place = self._places.setdefault(namespace.inode, _PodNetwork(container))
-                place.tables[cut.table] = time.monotonic() + cut.remaining_ms / 1000
-
-    def _open_place(self, inode: int, place: _PodNetwork) -> NetworkNamespace | None:
-        """A known namespace again, through its container or whatever process is left in it."""
-        try:
-            namespace = self._finder.open(place.container)
-            if namespace.inode == inode:
-                return namespace
-            namespace.close()
-        except ChaosError:
-            pass  # The container was restarted or has ended; the pod may live on.
-        return self._finder.open_inode(inode)
-
-    def _inside_place(self, inode: int, work: Callable[[Partitions], T]) -> T | None:
-        """Runs `work` on a known namespace; forgets it and returns None if nobody is in it any more."""
-        namespace = self._open_place(inode, self._places[inode])
+        Returns None if `work` fails, which is logged, or if the namespace is gone, which ends its tracking.
+        """
+        namespace = _reopen_namespace(self._finder, inode, self._tracked[inode].container)
         if namespace is None:
-            del self._places[inode]
+            del self._tracked[inode]
             return None
         with namespace:
             try:
@@ -321,38 +210,250 @@ class PartitionInjector:
                 _log.warning("network namespace %d: %s", inode, error)
                 return None
 
-    def _forget(self, inode: int, tables: Iterable[str]) -> None:
-        place = self._places.get(inode)
-        if place is None:
+    def _untrack_tables(self, inode: int, tables: Iterable[str]) -> None:
+        """Stops tracking the tables, and also their namespace if it has no other tables."""
+        tracked = self._tracked.get(inode)
+        if tracked is None:
             return
         for table in tables:
-            place.tables.pop(table, None)
-        if not place.tables:
-            del self._places[inode]
+            tracked.lease_ends_s.pop(table, None)
+        if not tracked.lease_ends_s:
+            del self._tracked[inode]
 
 
-def _remove_expired(partitions: Partitions, tables: set[str]) -> None:
-    """Those of `tables` whose lease has ended: a renewal that came meanwhile keeps its table."""
+class _ApplyOperation:
+    """One call of `PartitionInjector.apply`: its open namespaces, its plan and its results.
+
+    `tracked` is the injector's own record of namespaces by inode, which the operation keeps up to date.
+    """
+
+    def __init__(
+        self,
+        owner: str,
+        finder: ContainerFinder,
+        workers: PodWorkers,
+        host_inodes: frozenset[int],
+        tracked: dict[int, _TrackedNamespace],
+    ) -> None:
+        self._owner = owner
+        self._finder = finder
+        self._workers = workers
+        self._host_inodes = host_inodes
+        self._tracked = tracked
+        self._open_namespaces: dict[int, NetworkNamespace] = {}
+        """The namespaces to reconcile, by inode."""
+        self._inode_by_pod: dict[PodRef, int] = {}
+        self._open_errors: dict[PodRef, ChaosError] = {}
+        """Why the namespace of each pod that is not in `_inode_by_pod` could not be opened."""
+        self._plan: dict[int, dict[str, _PlannedTable]] = {}
+        """The tables that the owner wants, by the namespace's inode and then by table name."""
+        self._states: list[InjectionState] = []
+
+    def run(self, injections: Sequence[PartitionInjection]) -> list[InjectionState]:
+        """Makes the owner's tables match `injections`, and returns the state of each injection on each pod.
+
+        The numbers are the steps in the module's docstring.
+        """
+        try:
+            self._open_target_namespaces(injections)  # 1
+            for injection in injections:
+                self._plan_tables(injection)  # 2
+            self._open_stale_namespaces()  # 3
+            self._reconcile_all_namespaces()  # 4
+        finally:
+            for namespace in self._open_namespaces.values():
+                namespace.close()  # 5
+        return self._states
+
+    def _open_target_namespaces(self, injections: Sequence[PartitionInjection]) -> None:
+        """Opens the namespace of each pod that a drop rule names, or records why that is impossible."""
+        pods: set[PodRef] = set()
+        for injection in injections:
+            pods.update(rule.pod for rule in injection.deaf)
+        for pod, container in self._finder.find(pods).items():
+            if isinstance(container, ContainerNotFound):
+                self._open_errors[pod] = container
+                continue
+            try:
+                self._inode_by_pod[pod] = self._open_namespace(container)
+            except ChaosError as error:
+                self._open_errors[pod] = error
+
+    def _open_namespace(self, container: Container) -> int:
+        """Opens and tracks the container's network namespace, and returns its inode.
+
+        Raises ContainerNotFound if the container has ended, and NamespaceRefused if the namespace cannot be
+        opened or is the node's own.
+        """
+        namespace = self._finder.open(container)
+        inode = namespace.inode
+        if inode in self._host_inodes:
+            namespace.close()
+            raise NamespaceRefused(
+                f"container {container.container_id} is in the node's own network (hostNetwork): cutting it "
+                "would cut the node; select pods with a network of their own"
+            )
+        if inode in self._open_namespaces:
+            namespace.close()  # It is already open through another container of the pod.
+        else:
+            self._open_namespaces[inode] = namespace
+        tracked = self._tracked.setdefault(inode, _TrackedNamespace(container))
+        tracked.container = container  # The container that was recorded earlier may have been restarted.
+        return inode
+
+    def _plan_tables(self, injection: PartitionInjection) -> None:
+        """Adds the injection's tables to the plan, and records the state of each rule that gets no table."""
+        try:
+            _check_sources(injection)
+        except ChaosError as error:
+            self._states += [self._make_failed_state(injection, rule.pod, error) for rule in injection.deaf]
+            return
+        for rule in injection.deaf:
+            if rule.pod in self._open_errors:
+                self._states.append(self._make_failed_state(injection, rule.pod, self._open_errors[rule.pod]))
+            elif not all_sources(rule):
+                self._states.append(
+                    InjectionState(
+                        injection.id, self._owner, rule.pod, applied=True, message="nothing to cut"
+                    )
+                )
+            else:
+                self._plan_drop_rule(injection, rule)
+
+    def _plan_drop_rule(self, injection: PartitionInjection, rule: DropRule) -> None:
+        """Adds the rule's addresses to the injection's table in the namespace of the rule's pod."""
+        planned_tables = self._plan.setdefault(self._inode_by_pod[rule.pod], {})
+        name = table_name(self._owner, injection.id)
+        planned = planned_tables.setdefault(name, _PlannedTable(injection, rule.pod))
+        planned.sources.update(all_sources(rule))
+
+    def _open_stale_namespaces(self) -> None:
+        """Opens the namespaces that contain tables of the owner, although no drop rule names their pod."""
+        for inode, tracked in list(self._tracked.items()):
+            if inode in self._open_namespaces or not of_owner(self._owner, tracked.lease_ends_s):
+                continue
+            namespace = _reopen_namespace(self._finder, inode, tracked.container)
+            if namespace is None:
+                del self._tracked[inode]  # The pod is gone, and its tables with it.
+            else:
+                self._open_namespaces[inode] = namespace
+
+    def _reconcile_all_namespaces(self) -> None:
+        """Carries out the plan in all open namespaces in parallel, and records the resulting states."""
+        futures: dict[int, Future[list[InjectionState]]] = {}
+        for inode, namespace in self._open_namespaces.items():
+            futures[inode] = self._workers.start(namespace, partial(self._reconcile_namespace, inode))
+        # Wait for all workers before any result can raise, because `run` then closes the namespaces.
+        wait(futures.values())
+        for inode, future in futures.items():
+            tracked = self._tracked[inode]
+            try:
+                self._states += future.result()
+            except ChaosError as error:
+                _log.warning("network of container %s: %s", tracked.container.container_id, error)
+                for planned in self._plan.get(inode, {}).values():
+                    self._states.append(self._make_failed_state(planned.injection, planned.pod, error))
+            if not tracked.lease_ends_s:
+                del self._tracked[inode]
+
+    def _reconcile_namespace(self, inode: int, partitions: Partitions) -> list[InjectionState]:
+        """Makes the owner's tables in one namespace match the plan, and returns each planned table's state.
+
+        Runs in a worker thread, and so changes only the record of this one namespace.
+        """
+        planned_tables = self._plan.get(inode, {})
+        lease_ends_s = self._tracked[inode].lease_ends_s
+
+        # Delete first, so that unplanned tables do not count against the pod's limit.
+        installed = partitions.families()
+        unplanned = of_owner(self._owner, installed) - set(planned_tables)
+        if unplanned:
+            partitions.heal(unplanned)
+            installed = {name: families for name, families in installed.items() if name not in unplanned}
+        for name in of_owner(self._owner, lease_ends_s) - set(planned_tables):
+            del lease_ends_s[name]
+
+        states: list[InjectionState] = []
+        for name, planned in planned_tables.items():
+            injection = planned.injection
+            try:
+                self._install_table(partitions, name, planned, installed)
+            except ChaosError as error:
+                states.append(self._make_failed_state(injection, planned.pod, error))
+                continue
+            installed.setdefault(name, frozenset())  # A new table counts against the limit from now on.
+            lease_ends_s[name] = time.monotonic() + injection.lease_ms / 1000
+            states.append(
+                InjectionState(
+                    injection.id,
+                    self._owner,
+                    planned.pod,
+                    applied=True,
+                    lease_remaining_ms=injection.lease_ms,
+                )
+            )
+        return states
+
+    def _install_table(
+        self,
+        partitions: Partitions,
+        name: str,
+        planned: _PlannedTable,
+        installed: Mapping[str, frozenset[Family]],
+    ) -> None:
+        """Installs one table, or renews its lease if it exists.
+
+        `installed` maps the name of each partition table in the namespace to its address families. Raises
+        ChaosError if the pod has too many tables, and KernelRefused if the kernel rejects the table.
+        """
+        if name not in installed and len(installed) >= MAX_TABLES_PER_POD:
+            raise ChaosError(
+                f"{len(installed)} injections are active in this pod: at most {MAX_TABLES_PER_POD} at once"
+            )
+        label = Label(self._owner, planned.injection.id, planned.pod.namespace, planned.pod.name)
+        families = installed.get(name, frozenset())
+        partitions.cut(name, label, sorted(planned.sources), planned.injection.lease_ms, existing=families)
+
+    def _make_failed_state(
+        self, injection: PartitionInjection, pod: PodRef, error: ChaosError
+    ) -> InjectionState:
+        return InjectionState(injection.id, self._owner, pod, applied=False, message=str(error))
+
+
+def _check_sources(injection: PartitionInjection) -> None:
+    """Raises ChaosError if any drop rule names an address that must stay reachable, such as the node's."""
+    sources: set[str] = set()
+    service_addresses: set[str] = set()
+    for rule in injection.deaf:
+        sources.update(all_sources(rule))
+        service_addresses.update(rule.services)
+    for source in sorted(sources):
+        if reason := why_protected(source, of_service=source in service_addresses):
+            raise ChaosError(reason)
+
+
+def _reopen_namespace(finder: ContainerFinder, inode: int, container: Container) -> NetworkNamespace | None:
+    """Opens the network namespace with this inode again. Returns None if it no longer exists.
+
+    Tries `container` first, which is cheap, and then searches the whole node.
+    """
+    try:
+        namespace = finder.open(container)
+        if namespace.inode == inode:
+            return namespace
+        namespace.close()
+    except ChaosError:
+        pass  # The container was restarted or has ended; the pod may live on.
+    return finder.open_inode(inode)
+
+
+def _delete_if_expired(partitions: Partitions, tables: set[str]) -> None:
+    """Deletes each of `tables` whose lease has expired in the kernel. A table that was just renewed stays."""
     partitions.heal(cut.table for cut in partitions.read() if cut.table in tables and cut.remaining_ms == 0)
 
 
-def _refusal(injection: PartitionInjection) -> str:
-    """Returns the reason for refusing the whole injection; empty if nothing speaks against it."""
-    sources = sorted({source for deaf in injection.deaf for source in all_sources(deaf)})
-    services = {address for deaf in injection.deaf for address in deaf.services}
-    return next(filter(None, (why_protected(each, of_service=each in services) for each in sources)), "")
-
-
-def _state(
-    injection: str, owner: str, pod: PodRef, applied: bool = False, message: str = "", *, lease_ms: int = 0
-) -> InjectionState:
-    return InjectionState(
-        id=injection, owner=owner, pod=pod, applied=applied, message=message, lease_remaining_ms=lease_ms
-    )
-
-
-def _state_of(cut: Cut, container: Container) -> InjectionState:
-    """A table that carries no label is identified by its name."""
+def _make_active_state(cut: Cut, container: Container) -> InjectionState:
+    """Returns the state of an installed table. Without a label, the table's name serves as the id."""
     label = cut.label
     return InjectionState(
         id=label.injection if label else cut.table,
